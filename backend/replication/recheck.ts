@@ -7,10 +7,10 @@ import { identityRow, recheckRow } from '../engine/rows/replication_rows.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
 import { copyOn, withCopy, type VersionToQueue } from '../engine/versions/replication_queue.ts';
 import { offerHead } from '../engine/versions/site_removals.ts';
-import { RemoteError } from '../remotes/remote.ts';
+import { RemoteError, type RemoteHead } from '../remotes/remote.ts';
 import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
-import { copyIdOf, findCopy, isIntact } from './destination.ts';
+import { copyIdOf, differingAttributes, findCopy, isIntact, type Subject } from './destination.ts';
 import { addWitness, type KnownDestination } from './identity.ts';
 import {
   findLocal,
@@ -106,8 +106,7 @@ async function lostAmong(
     // A mere change of a replica would count as done if its original is gone.
     if (found === 'refused') return [isPaired(source) ? version : { ...version, copyId: copyIdOf(subject) }];
     if (!isIntact(subject, found)) return [version];
-    // A copy from before the pairing lacks the owner and the ACL.
-    if (found !== undefined && found !== 'marker' && hasOtherAccess(found.headers, version.row))
+    if (isPaired(source) && typeof found === 'object' && (await lacksChange(subject, found)))
       return [{ ...version, copyId: copyIdOf(subject) }];
     if (found !== 'marker')
       await addWitness(context, destination, {
@@ -119,6 +118,25 @@ async function lostAmong(
     return [];
   });
   return lost.flat();
+}
+
+/**
+ * Returns whether a paired site's copy may lack a change of the ACL, the tags or the lock, as after a restore. A copy from
+ * before the pairing lacks the owner and the ACL, but may keep a lock of its own.
+ */
+async function lacksChange(subject: Subject, head: RemoteHead): Promise<boolean> {
+  const { context, remote, key, row, signal } = subject;
+  const { changedMs = {} } = row;
+  if (Object.keys(changedMs).length === 0) return hasOtherAccess(head.headers, row);
+  const name = { key, versionId: copyIdOf(subject), signal };
+  try {
+    const differing = await differingAttributes(context, { remote, name, head, row });
+    return differing.some((one) => one === 'access' || changedMs[one] !== undefined);
+  } catch (error) {
+    // The sender reports a refusal for its version.
+    if (error instanceof RemoteError && !error.isTransient) return true;
+    throw error;
+  }
 }
 
 /** The other site may have the expired version without a marker, and the rule may be gone. */

@@ -44,6 +44,8 @@ import { mayCollide } from './unfit_keys.ts';
 
 const keysPerRoute = 16;
 const keysPerRemote = 64;
+/** Number of further keys of a route that have arrived, and only wait for the paired site's word that it keeps them. */
+const maxArrived = 48;
 const pageRows = 256;
 /** Pause after a page without due entries, so that a long queue of refused versions costs little. */
 const idlePageMs = 50;
@@ -89,6 +91,7 @@ export class RouteSender {
   readonly #stop = new AbortController();
   /** Keys that are being sent. They outlast a sweep, so that a large object delays no other key. */
   readonly #keys = new Map<string, Promise<void>>();
+  #arrived = 0;
   #sweeping: Promise<void> | undefined;
   /** Row key at which the sweep continues after an outage. */
   #after: Uint8Array | undefined;
@@ -227,9 +230,8 @@ export class RouteSender {
 
   #hasRoom(): boolean {
     // A destination that is down gets one key at a time.
-    return (
-      this.#keys.size < (this.#outages > 0 ? 1 : keysPerRoute) && this.#options.lanes.running < keysPerRemote
-    );
+    const room = this.#outages > 0 ? 1 : keysPerRoute + Math.min(this.#arrived, maxArrived);
+    return this.#keys.size < room && this.#options.lanes.running < keysPerRemote;
   }
 
   #start(key: string): void {
@@ -345,6 +347,7 @@ export class RouteSender {
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
     const admission = await this.#admission(local.bucket.row, { entry, turn, row: local.version.row });
     if (admission === undefined) return 'held';
+    const beganMs = context.monotonicMs();
     const result = await attemptToSend(context, {
       route,
       stored,
@@ -354,6 +357,7 @@ export class RouteSender {
       signal,
       ...admission,
     });
+    if (!(await this.#isKept(local.bucket.row, { result, beganMs }))) return 'held';
     if (result.checkedRestoreMs !== undefined) return this.#noteCheck(result);
     const { failure, sent } = result;
     if (sent !== undefined && sent.copyId !== entry.versionId) await handOver(context, route, result);
@@ -388,11 +392,29 @@ export class RouteSender {
     const admission = await this.#admission(source, { entry, turn });
     if (admission === undefined) return 'held';
     const attempt = { ...admission, route, stored, destination, epoch, signal: this.#stop.signal };
+    const beganMs = context.monotonicMs();
     const result = await attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
+    if (!(await this.#isKept(source, { result, beganMs }))) return 'held';
     if (result.checkedRestoreMs !== undefined) return this.#noteCheck(result);
     this.#count(entry, result.failure);
     await this.#results.commit(result, lingerMs);
     return result.failure?.blocksKey === true ? 'blocked' : 'passed';
+  }
+
+  /** An entry stays in the queue as long as a snapshot of the paired site could lack it unnoticed. */
+  async #isKept(
+    bucket: Bucket,
+    { result, beganMs }: { readonly result: Result; readonly beganMs: number },
+  ): Promise<boolean> {
+    const { isKept } = this.#context.pair;
+    if (isKept === undefined || !isPaired(bucket) || result.failure !== undefined) return true;
+    this.#arrived++;
+    this.#options.lanes.freed.wakeAll();
+    try {
+      return await isKept(beganMs);
+    } finally {
+      this.#arrived--;
+    }
   }
 
   async #noteCheck(result: Result): Promise<Outcome> {

@@ -3,7 +3,6 @@ import { hasFormat, type EngineContext } from '../../backend/engine/context.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { integer } from '../../backend/state/fields.ts';
 import { defineRow } from '../../backend/state/row.ts';
-import { tryBatch } from '../../backend/state/state_rows.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { essential } from '../../s3db/database.ts';
 
@@ -11,14 +10,6 @@ import { essential } from '../../s3db/database.ts';
 export const challengeRow = defineRow({
   key: 'site:challenge',
   kind: 'challenge for the other site',
-  version: 1,
-  fields: { sinceMs: integer },
-});
-
-/** An operator's word that this store is the real site. The other site's next call deletes it. */
-export const waiverRow = defineRow({
-  key: 'site:waiver',
-  kind: 'waiver of the challenge',
   version: 1,
   fields: { sinceMs: integer },
 });
@@ -31,9 +22,7 @@ const proofMs = 10_000;
 const skewMs = 250;
 /** How long a process waits while the calls may be reaching a gateway that doesn't know the challenge. */
 const upgradeMs = 15_000;
-/** A snapshot keeps the waiver, so it must not last for ever. */
-const waiverMs = 86_400_000;
-/** If a call back fails, or a gateway has a release before 0.20.3, the proof waits for the other site's next exchange. */
+/** If a gateway of either site has a release before 0.20.3, the proof waits for the other site's next exchange. */
 const polls = { count: 30, pauseMs: 100 };
 
 /**
@@ -62,18 +51,14 @@ export const unreachedAdvice =
 export class AddressProof {
   readonly #engine: EngineContext;
   readonly #callBack: CallBack;
-  readonly #startedMs: number;
   /** Start of the last attempt that has succeeded. */
   #proven: Moment | undefined;
   #challenged: Moment | undefined;
-  /** When the other site last found no store at this site's address. */
-  #cutOff: Moment | undefined;
   #attempt: Promise<boolean> | undefined;
 
   constructor(engine: EngineContext, callBack: CallBack) {
     this.#engine = engine;
     this.#callBack = callBack;
-    this.#startedMs = engine.clock();
   }
 
   /**
@@ -95,35 +80,26 @@ export class AddressProof {
   async watch(): Promise<void> {
     if (this.#ageMs(this.#challenged) <= overdueMs) return;
     await this.#challenge();
-    if (!(await this.#isWaived())) await this.#callBack();
+    await this.#callBack();
   }
 
   /** Records that the other site has called. */
   async answer(): Promise<void> {
     const { state } = this.#engine;
-    const rows = [challengeRow, waiverRow];
-    if ((await Promise.all(rows.map(({ key }) => state.exists('state', key)))).includes(true))
-      await state.batch({ conditions: [essential], operations: rows.map((row) => row.delete()) });
+    if (await state.exists('state', challengeRow.key))
+      await state.batch({ conditions: [essential], operations: [challengeRow.delete()] });
   }
 
-  /**
-   * Takes an operator's word that this is the real site. If the other site finds no store at this site's address, the running
-   * processes may then send without a proof.
-   * @returns `taken` if another store answers at the address, and `unneeded` also if the other site doesn't answer
-   */
-  async waive(): Promise<'waived' | 'unneeded' | 'taken'> {
-    const { state, clock } = this.#engine;
+  /** Returns what the other site finds at this site's address, or undefined if it doesn't say. */
+  async find(): Promise<'this store' | 'another store' | 'no store' | undefined> {
     try {
       const isReached = await this.#callBack();
-      if (isReached !== false && (await this.#isCalled())) return 'unneeded';
-      if (isReached === true) return 'taken';
+      if (isReached !== true) return isReached === false ? 'no store' : undefined;
+      return (await this.#isCalled()) ? 'this store' : 'another store';
     } catch (error) {
-      if (error instanceof RemoteError) return 'unneeded';
+      if (error instanceof RemoteError) return undefined;
       throw error;
     }
-    const operations = [waiverRow.put({ sinceMs: Math.floor(clock()) })];
-    await state.batch({ conditions: [essential], operations });
-    return 'waived';
   }
 
   #isProven(changedMs: number): boolean {
@@ -136,7 +112,7 @@ export class AddressProof {
   async #prove(): Promise<boolean> {
     const began = this.#now();
     try {
-      if (!(await this.#isWaived()) && !(await this.#isCalled())) return false;
+      if (!(await this.#isCalled())) return false;
     } catch (error) {
       if (error instanceof RemoteError) return false;
       throw error;
@@ -145,35 +121,12 @@ export class AddressProof {
     return true;
   }
 
-  /** Deletes a waiver that no longer holds, so that the warning says that versions wait. */
-  async #isWaived(): Promise<boolean> {
-    const { state, clock } = this.#engine;
-    const waiver = await waiverRow.find(state);
-    if (waiver === undefined) return false;
-    const { sinceMs } = waiver.row;
-    // A process that has started since may run on a clone of the disks.
-    const isValid = sinceMs > this.#startedMs && Math.abs(clock() - sinceMs) < waiverMs;
-    if (isValid && (await this.#isCutOff())) return true;
-    await tryBatch(state, {
-      conditions: [waiverRow.unchanged(waiver), essential],
-      operations: [waiverRow.delete()],
-    });
-    return false;
-  }
-
-  /** The answer is reused, because a call back may take until its timeout. */
-  async #isCutOff(): Promise<boolean> {
-    if (this.#ageMs(this.#cutOff) < overdueMs) return true;
-    if ((await this.#callBack()) === true) return false;
-    this.#cutOff = this.#now();
-    return true;
-  }
-
   async #isCalled(): Promise<boolean> {
     const { state, clock, sleep } = this.#engine;
     const sinceMs = await this.#challenge();
     if (clock() - sinceMs > upgradeMs && !(await hasFormat(this.#engine, 14))) return true;
-    await this.#callBack();
+    // Another call may delete the challenge too, but only the call back stores this site's sequence number.
+    if ((await this.#callBack()) === false) return false;
     for (let poll = 0; ; poll++) {
       // Another process may have stored the next challenge already.
       if ((await challengeRow.read(state))?.sinceMs !== sinceMs) return true;
@@ -213,8 +166,6 @@ export class AddressProof {
 
 /** Returns a warning if the other site should have called by now. */
 export async function unreachedWarning(engine: EngineContext): Promise<string | undefined> {
-  if (await engine.state.exists('state', waiverRow.key))
-    return "the paired site can't reach this store, so changes of users and buckets wait, revocations too; since 's3d admin site confirm', versions from before such changes are sent";
   const challenge = await challengeRow.read(engine.state);
   // A clock that was set back must not hide the warning.
   const ageMs = challenge === undefined ? 0 : Math.abs(engine.clock() - challenge.sinceMs);

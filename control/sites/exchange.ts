@@ -10,7 +10,6 @@ import { tryBatch } from '../../backend/state/state_rows.ts';
 import { Job } from '../../base/async/job.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { essential } from '../../s3db/database.ts';
-import { waiverRow } from './address_proof.ts';
 import { bucketOf } from './buckets.ts';
 import { asValues } from './entries.ts';
 import { waitOfGrant, waitOfRights } from './late_grants.ts';
@@ -21,6 +20,7 @@ import { follow, opened } from './orders.ts';
 import { agreeOn, hasCaughtUp, isFilled, type Meeting, type OwnSite } from './own_site.ts';
 import { isLifeOver, progressRow, readProgress, type Progress } from './progress.ts';
 import { askForSendable } from './sendable.ts';
+import { heardRow, sequenceRow } from './sequence.ts';
 import { subjectNames, type SubjectName } from './subject.ts';
 import { followDialect } from './dialect.ts';
 
@@ -246,17 +246,15 @@ export class Exchange {
 
   /** Notices a restore of either site. The queue of the other one knows nothing of the versions that it has lost. */
   async #lives({ pair, theirs }: Meeting, { life, otherLife }: Progress): Promise<Partial<Progress>> {
-    const { engine, buckets } = this.#site;
+    const { engine, buckets, sequence } = this.#site;
     const isNews = theirs.life.untilMs > otherLife.untilMs;
     if (isNews && theirs.life.sinceMs !== otherLife.sinceMs) await buckets.recheck(pair);
     const heard = isNews ? { otherLife: theirs.life } : {};
     const untilMs = Math.max(Math.floor(engine.clock()), theirs.otherLife.untilMs + 1);
-    if (theirs.otherLife.untilMs <= life.untilMs)
+    if (theirs.otherLife.untilMs <= life.untilMs && !(await sequence.hasEnded(life)))
       return untilMs - life.untilMs > slowMs ? { ...heard, life: { ...life, untilMs } } : heard;
-    return {
-      ...heard,
-      ...(await this.#beginLife(pair, { afterMs: theirs.otherLife.untilMs, isRestored: life.untilMs > 0 })),
-    };
+    const afterMs = Math.max(theirs.otherLife.untilMs, life.untilMs);
+    return { ...heard, ...(await this.#beginLife(pair, { afterMs, isRestored: life.untilMs > 0 })) };
   }
 
   /** Returns whether every bucket is as the pair wants it. */
@@ -309,8 +307,8 @@ export class Exchange {
     if (problem !== undefined) throw new Error(problem);
     for (const what of await this.#site.shared.identities.waiting())
       engine.logger.warn({ what }, `this has only a part of the other site's last change; ${partAdvice}`);
-    const rows = [pairRow, progressRow, waiverRow, remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
-    const operations = rows.map((row) => row.delete());
+    const ofRemote = [remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
+    const operations = [pairRow, progressRow, sequenceRow, heardRow, ...ofRemote].map((row) => row.delete());
     await tryBatch(engine.state, { conditions: [pairRow.unchanged(stored), essential], operations });
     this.#outcomes.clear();
   }

@@ -27,6 +27,7 @@ import { versionedByPairDigest } from './old_versions.ts';
 import { follow, mirrored } from './orders.ts';
 import { isLifeOver, readProgress } from './progress.ts';
 import { OtherSite, type Queue, type Report } from './protocol.ts';
+import { Sequence } from './sequence.ts';
 import { SharedSubject } from './shared_subject.ts';
 import type { Subject, SubjectName } from './subject.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';
@@ -68,6 +69,7 @@ export class OwnSite {
   readonly buckets: Buckets;
   readonly shared: Readonly<Record<SubjectName, SharedSubject>>;
   readonly address: AddressProof;
+  readonly sequence: Sequence;
 
   constructor(options: SiteOptions) {
     const { engine, sealer } = options;
@@ -85,6 +87,7 @@ export class OwnSite {
       const other = pair && this.other(pair, new AbortController().signal);
       return other !== undefined && (await other.call('ping', { callsBack: true })).isReached;
     });
+    this.sequence = new Sequence(engine);
     this.buckets = new Buckets(options);
     const bucketPolicies = async (): Promise<string[]> =>
       (await this.buckets.list()).flatMap(({ settings }) => settings.get('policy') ?? []);
@@ -115,7 +118,9 @@ export class OwnSite {
     known: Pair,
     { wantsQueue, signal }: { wantsQueue: boolean; signal: AbortSignal },
   ): Promise<Meeting> {
-    const theirs = await this.other(known, signal).call('hello', { orderId: known.order.id, wantsQueue });
+    const hello = { orderId: known.order.id, wantsQueue, heard: await this.sequence.heard() };
+    const theirs = await this.other(known, signal).call('hello', hello);
+    await this.sequence.check(theirs.heard);
     const pair = await follow(this.engine, mirrored(theirs.order));
     return { pair, theirs, ours: await this.report(pair, { withQueue: false }) };
   }
@@ -126,7 +131,10 @@ export class OwnSite {
     const progress = await readProgress(state, pair);
     const { followed, problems, conflicts, life, otherLife, tried = {} } = progress;
     // No queue then tells what either site lacks. Each release concludes that from `bucketIds` and `isChecking`.
-    const isInDoubt = hold !== undefined || isLifeOver(progress, await place.origin());
+    const isInDoubt =
+      hold !== undefined ||
+      isLifeOver(progress, await place.origin()) ||
+      (await this.sequence.hasEnded(life));
     const followedMs = followed?.id === pair.order.id ? followed.atMs : undefined;
     const leftOut = new Set(sendableWithout);
     const buckets = (await this.buckets.ids()).filter(({ name }) => !leftOut.has(name));
@@ -141,6 +149,7 @@ export class OwnSite {
       versionedByPair: versionedByPairDigest(buckets),
       life,
       otherLife,
+      heard: await this.sequence.heard(),
       problems: hold === undefined ? problems : [holdTexts[hold], ...problems],
       conflicts,
       tried,

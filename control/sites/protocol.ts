@@ -30,6 +30,9 @@ const subject = z.enum(subjectNames);
 /** Whether the caller only compares, and takes nothing. A site that sends nothing answers only then. */
 const isLook = z.literal(true).optional();
 
+/** The highest sequence number of the receiver that the sender has stored. Absent before release 0.21.1. */
+const heard = z.int().optional();
+
 /** How far a site's metadata has come. It goes back only by a restore. */
 const life = z.object({
   /** When the site last noticed that it was restored, or 0. */
@@ -70,6 +73,7 @@ const report = z.object({
   life,
   /** The latest life of the other site that this one has heard of. */
   otherLife: life,
+  heard,
   problems: z.array(text).readonly(),
   conflicts: z.array(z.object({ atMs: z.number(), what: text })).readonly(),
   /** The roots of this site's ledger and of the other one's, when it last took all that it could. Absent before release 0.20. */
@@ -153,16 +157,21 @@ export const calls = {
   },
   /**
    * With `callsBack`, the callee pings the caller's address before it answers, and says whether a store is there. Releases before
-   * 0.20.3 don't. Only release 0.20.2 reads the time.
+   * 0.20.3 don't. With `heard`, the callee raises its sequence number. Only release 0.20.2 reads the time.
    */
   ping: {
-    body: z.object({ callsBack: z.boolean().optional() }),
-    answer: z.object({ nowMs: z.number().optional(), isReached: z.boolean().optional() }),
+    body: z.object({ callsBack: z.boolean().optional(), heard }),
+    answer: z.object({
+      nowMs: z.number().optional(),
+      isReached: z.boolean().optional(),
+      sequence: z.object({ number: z.int(), uptimeMs: z.number() }).optional(),
+    }),
   },
   hello: {
     body: z.object({
       orderId: text,
       wantsQueue: z.boolean(),
+      heard,
       /** Leaves these buckets out of the report. The queue's ages and verdicts then ignore refused versions too. */
       sendableWithout: z.array(text).max(maxLeftOut).optional(),
     }),

@@ -71,6 +71,7 @@ export class Sites {
     this.#clearance = new Clearance(this.own);
     options.engine.pair.admits = (shipment) => this.#clearance.admits(shipment);
     options.engine.pair.isReal = (changedMs) => this.own.address.covers(changedMs);
+    options.engine.pair.isKept = (beganMs) => this.own.sequence.covers(beganMs);
   }
 
   async pair(request: PairRequest, signal: AbortSignal): Promise<Paired> {
@@ -84,17 +85,22 @@ export class Sites {
     return paired;
   }
 
-  /** Declares a copied, moved, restored or unreachable store to be the real site. Returns false if nothing held it back. */
+  /** Declares a copied, moved or restored store to be the real site. Returns false if nothing held it back. */
   async confirm(): Promise<boolean> {
     const { engine } = this.own;
     if (!(await engine.place.isMarked())) await requirePair(engine);
     const isPaired = await engine.state.exists('state', pairRow.key);
-    const waiver = isPaired ? await this.own.address.waive() : 'unneeded';
-    if (waiver === 'taken')
+    const found = isPaired ? await this.own.address.find() : undefined;
+    if (found === 'another store')
       throw refusal(
         "another store answers at this site's address, so this one is a copy or a clone; to replace that store, stop it first",
       );
-    if ((await engine.place.hold()) === undefined) return waiver === 'waived';
+    if ((await engine.place.hold()) === undefined) {
+      if (found !== 'no store') return false;
+      throw refusal(
+        "the other site finds no store at this site's address, and a confirmation doesn't help; changes wait until it can reach this store",
+      );
+    }
     if (!(await engine.place.confirm(Buffer.from(engine.randomBytes(8)).toString('hex'))))
       throw refusal("the disks can't be recorded now; see 's3d admin health', and try again");
     this.exchange.wake();
@@ -228,14 +234,16 @@ export class Sites {
     debts: async (asked) => readDebts(this.own, await requirePair(this.own.engine), asked),
     expiry: (body) => reviewExpiry(this.own, body),
     versioning: (body) => ownersVersioning(this.own, body),
-    ping: async ({ callsBack }) => {
+    ping: async ({ callsBack, heard }) => {
       await this.own.address.answer();
+      const sequence = heard === undefined ? undefined : await this.own.sequence.raise(heard);
       const isReached = callsBack === true ? await this.#callBack() : undefined;
-      return { nowMs: this.own.engine.clock(), isReached };
+      return { nowMs: this.own.engine.clock(), isReached, sequence };
     },
-    hello: async ({ orderId, wantsQueue, sendableWithout }) => {
+    hello: async ({ orderId, wantsQueue, heard, sendableWithout }) => {
       const pair = await requirePair(this.own.engine);
       await this.own.address.answer();
+      await this.own.sequence.check(heard);
       // A drill has the other site's key, but not its address. So an order counts only in the answer to our own call.
       if (pair.order.id !== orderId) this.exchange.wake();
       const report = await this.own.report(pair, { withQueue: wantsQueue, sendableWithout });
@@ -266,11 +274,11 @@ export class Sites {
     },
   };
 
-  /** Returns whether a store answers at the other site's address. */
+  /** Returns whether a store answers at the other site's address. Its new number covers the changes that it is about to send. */
   async #callBack(): Promise<boolean> {
-    const other = this.own.other(await requirePair(this.own.engine), AbortSignal.timeout(callBackMs));
+    await requirePair(this.own.engine);
     try {
-      await other.call('ping', {});
+      await this.own.sequence.ask(AbortSignal.timeout(callBackMs));
       return true;
     } catch (error) {
       if (error instanceof RemoteError) return false;

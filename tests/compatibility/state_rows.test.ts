@@ -7,7 +7,8 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { UsedKeys } from '../../control/apply/used_keys.ts';
 import type { Declaration } from '../../control/apply/declaration.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
-import { challengeRow, waiverRow } from '../../control/sites/address_proof.ts';
+import { heardRow, sequenceRow } from '../../control/sites/sequence.ts';
+import { challengeRow } from '../../control/sites/address_proof.ts';
 import { progressRow as pairProgressRow } from '../../control/sites/progress.ts';
 import { placeRow } from '../../backend/engine/place.ts';
 import { pairRow } from '../../backend/engine/paired_buckets.ts';
@@ -918,7 +919,11 @@ describe('rows of paired sites', () => {
     },
   });
   testCodec(challengeRow, { 'challenge for the other site': { sinceMs: timeMs } });
-  testCodec(waiverRow, { 'waiver of the challenge': { sinceMs: timeMs } });
+  testCodec(sequenceRow, {
+    'sequence number of a site': { number: 7 },
+    'sequence number of a site that has gone back': { number: 7, endedLifeMs: timeMs },
+  });
+  testCodec(heardRow, { 'sequence number of the other site': { number: 7 } });
   const life = { sinceMs: timeMs, untilMs: timeMs };
   testCodec(pairProgressRow, {
     'progress of a pair': { json: { pairedMs: timeMs, life, otherLife: life, problems: [], conflicts: [] } },

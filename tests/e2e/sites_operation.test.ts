@@ -111,13 +111,51 @@ test("a drill on the snapshot of a site's disk sends nothing, and the original n
   expect(await keysAt(west)).toEqual(['first', 'of the original']);
 });
 
+test.each([
+  { name: 'filesystem', store: filesystem, writer: 'east' },
+  { name: 'cluster with threads', store: { ...cluster, top: 'gateways = 2' }, writer: 'west' },
+] as const)(
+  'a site that goes back to a snapshot of a moment ago gets back what $writer has written: $name',
+  async ({ store, writer }) => {
+    await using cleanUp = new AsyncDisposableStack();
+    const parent = cleanUp.adopt(await mkdtemp(join(tmpdir(), 's3d-snapshot-')), (path) =>
+      rm(path, { recursive: true }),
+    );
+    const disk = cleanUp.adopt(await Disk.mount(parent), (one) => one.close());
+    await using east = await Site.open({ ...store, parent });
+    await using west = await Site.open(filesystem);
+    await pairUp(east, west);
+    await east.stop();
+    await disk.takeSnapshot();
+    await east.start();
+    const sites = { east, west };
+    await put(sites[writer], 'later');
+    await sites[writer].s3.send(
+      new aws.PutObjectTaggingCommand({
+        Bucket,
+        Key: 'first',
+        Tagging: { TagSet: [{ Key: 'a', Value: 'b' }] },
+      }),
+    );
+    await expect.poll(async () => (await pairAt(sites[writer])).there.lacks?.versions).toBe(0);
+    await east.kill();
+
+    await disk.rollBack();
+    await east.start();
+    await east.admin('site', 'status', '-wait');
+    expect(await keysAt(east)).toEqual(['first', 'later']);
+    const { TagSet } = await east.s3.send(new aws.GetObjectTaggingCommand({ Bucket, Key: 'first' }));
+    expect(TagSet).toEqual([{ Key: 'a', Value: 'b' }]);
+  },
+);
+
 // To a running process, the loss of its address is the same as being resumed as a clone.
 test.each([
   { name: 'filesystem', store: filesystem },
   { name: 'cluster with threads', store: { ...cluster, top: 'gateways = 2' } },
   { name: 'postgres', store: { ...cluster, databases: 'postgres' } },
 ] as const)(
-  'a running site that has lost its address sends nothing until it is confirmed: $name',
+  'a running site that has lost its address sends nothing until it is reached again: $name',
   async ({ store }) => {
     await using east = await Site.open(store);
     await using west = await Site.open(filesystem);
@@ -139,7 +177,11 @@ test.each([
     expect(await keysAt(west)).toEqual(['first']);
     expect((await pairAt(east)).there.lacks).toMatchObject({ versions: 2 });
 
-    await east.admin('site', 'confirm');
+    expect(await attempt(east, 'site', 'confirm')).toMatchObject({
+      code: 78,
+      stderr: expect.stringContaining("a confirmation doesn't help") as unknown,
+    });
+    address.set('up');
     await expect.poll(() => keysAt(west), { timeout: 30_000 }).toEqual(['second']);
   },
 );

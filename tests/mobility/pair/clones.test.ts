@@ -1,7 +1,7 @@
 /** Tests that the clone of a site's disks or running machine sends nothing, and that the real site does. */
 import { describe, expect, it, vi } from 'vitest';
+import { pairRow } from '../../../backend/engine/paired_buckets.ts';
 import { BackendError } from '../../../backend/errors.ts';
-import { unreachedWarning } from '../../../control/sites/address_proof.ts';
 import { changePair } from '../../../control/sites/orders.ts';
 import { pairWarnings } from '../../../control/sites/status.ts';
 import type { PairedSite } from './site.ts';
@@ -170,71 +170,36 @@ it('proves its address once for all versions in the queue', async () => {
   const answer = vi.spyOn(west.sites, 'answer');
   await east.replicator.runNow();
   expect(await has(west, '/fixed/49')).toBe(true);
-  expect(answer.mock.calls.filter(([call]) => call.name === 'ping')).toHaveLength(1);
+  expect(answer.mock.calls.filter(([call]) => call.body.includes('callsBack'))).toHaveLength(1);
 });
 
-it.each([{}, { isReached: false }])(
-  "sends with the other site's next exchange if its ping answers %j",
-  async (said) => {
-    const { east, west } = await twoSites();
-    await east.send('PUT /fixed/k', { key });
-    const answer = west.sites.answer.bind(west.sites);
-    west.sites.answer = async (call) => {
-      if (call.name !== 'ping') return answer(call);
-      setImmediate(() => void west.sites.exchange.round(signal));
-      return { json: JSON.stringify(said) };
-    };
-    await east.replicator.runNow();
-    expect(await has(west, '/fixed/k')).toBe(true);
-  },
-);
+it.each([
+  [{}, true],
+  [{ isReached: false }, false],
+])("takes the other site's next exchange as a proof if its ping answers %j: %s", async (said, isProof) => {
+  const { east, west } = await twoSites();
+  await east.send('PUT /fixed/k', { key });
+  const answer = west.sites.answer.bind(west.sites);
+  west.sites.answer = async (call) => {
+    if (call.name !== 'ping') return answer(call);
+    await west.sites.own.meet((await pairRow.read(west.machine.state))!, { wantsQueue: false, signal });
+    return { json: JSON.stringify(said) };
+  };
+  await east.replicator.runNow();
+  expect(await has(west, '/fixed/k')).toBe(isProof);
+});
 
-describe("an operator's confirmation of a site that can't be reached", () => {
-  async function confirmed() {
-    const sites = await withProof();
-    const { world, east, west } = sites;
-    east.isReachable = false;
-    expect(await east.sites.confirm()).toBe(true);
-    const sends = async (site: PairedSite): Promise<boolean> => {
-      world.nowMs += 61_000;
-      const path = `/fixed/${world.nowMs}`;
-      await site.send(`PUT ${path}`, { key });
-      await site.replicator.runNow();
-      return has(west, path);
-    };
-    expect([await sends(east), await sends(east)]).toEqual([true, true]);
-    return { ...sites, sends };
-  }
-
-  it("doesn't pass to a clone of the disks", async () => {
-    const { east, sends } = await confirmed();
-    await using clone = await east.copy({ isClone: true });
-    expect([await sends(clone), await sends(clone)]).toEqual([false, false]);
-    expect(await unreachedWarning(clone.sites.own.engine)).toContain('clone');
-  });
-
-  it('ends at a resumed clone once the original can be reached', async () => {
-    const { east, sends } = await confirmed();
-    await using clone = await east.resumeClone();
-    east.isReachable = true;
-    expect(await sends(clone)).toBe(false);
-    east.isReachable = false;
-    expect(await sends(clone)).toBe(false);
-  });
-
-  it("ends with the other site's next call", async () => {
-    const { east, exchange, sends } = await confirmed();
-    east.isReachable = true;
-    await exchange();
-    east.isReachable = false;
-    expect(await sends(east)).toBe(false);
-  });
-
-  it('ends after a day', async () => {
-    const { world, east, sends } = await confirmed();
-    world.nowMs += 86_400_000;
-    expect(await sends(east)).toBe(false);
-  });
+it("lets no clone send after an attempt to confirm a site that can't be reached", async () => {
+  const sites = await withProof();
+  const { east, west } = sites;
+  east.isReachable = false;
+  await expect(east.sites.confirm()).rejects.toThrow("a confirmation doesn't help");
+  await using clone = await east.resumeClone();
+  await clone.send('DELETE /fixed/k', { key });
+  await clone.replicator.runNow();
+  east.isReachable = true;
+  await settle(sites);
+  expect([await has(east, '/fixed/k'), await has(west, '/fixed/k')]).toEqual([true, true]);
 });
 
 it.each(['runs', 'is stopped'])(
@@ -269,7 +234,7 @@ it('sends again after a restart, as soon as the other site has reached it', asyn
   expect(await has(west, '/fixed/k')).toBe(true);
 });
 
-it('lets an operator vouch for a site that the other one cannot reach', async () => {
+it("warns at a site that the other one can't reach, and sends once it is reached", async () => {
   const { world, east, west, exchange } = await twoSites();
   await east.restart();
   east.isReachable = false;
@@ -278,12 +243,13 @@ it('lets an operator vouch for a site that the other one cannot reach', async ()
   world.nowMs += 61_000;
   await exchange();
   expect((await statusAt(east)).here.problems).toEqual([expect.stringContaining("hasn't reached")]);
-  expect(await east.sites.confirm()).toBe(true);
   await east.replicator.runNow();
-  expect(await has(west, '/fixed/k')).toBe(true);
+  expect(await has(west, '/fixed/k')).toBe(false);
   expect(await pairWarnings(east.sites.own.engine)).toEqual([expect.stringContaining('revocations too')]);
   east.isReachable = true;
   await exchange();
+  await east.replicator.runNow();
+  expect(await has(west, '/fixed/k')).toBe(true);
   expect(await pairWarnings(east.sites.own.engine)).toEqual([]);
   expect(await east.sites.confirm()).toBe(false);
 });

@@ -226,12 +226,14 @@ class Game {
     await this.#parts.judge.afterRules(at);
   }
 
-  async #lose({ at, do: kind }: Step<'destroy' | 'restore'>): Promise<void> {
+  async #lose(step: Step<'destroy' | 'restore'>): Promise<void> {
+    const { at, do: kind } = step;
     const { sites, model, judge } = this.#parts;
     if (kind === 'destroy') this.#backups.delete(at);
     const backup = this.#backups.get(at);
     if (kind === 'restore' && backup === undefined) return;
-    await (backup === undefined ? sites[at].replace() : sites[at].restore(backup));
+    if (backup === undefined) await sites[at].replace();
+    else await sites[at][step.do === 'restore' && step.isSnapshot === true ? 'restart' : 'restore'](backup);
     model.lose(at, await look(sites[at]));
     await judge.afterLoss(at, { isRestored: backup !== undefined });
     // Backups from before an unpairing can bring the pair back.

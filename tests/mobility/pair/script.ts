@@ -57,7 +57,8 @@ interface Arguments {
   sync: object;
   partition: { unreachable: readonly Side[] };
   backup: object;
-  restore: object;
+  /** The store can't tell that it starts on a snapshot. */
+  restore: { isSnapshot?: boolean };
   /** Ends the halt after a restore. */
   resume: object;
   /** Starts a copy of the store, which runs its jobs after each of these, and is thrown away. */
@@ -300,6 +301,23 @@ function features(random: Random): Record<Feature, Draw[]> {
       ],
       [2, (at) => [{ at, do: 'restore' }, ...maybe(0.5, { at, do: 'resume' })]],
       [1, (at) => ({ at, do: 'resume' })],
+      [1, (at) => ({ at, do: 'restore', isSnapshot: true })],
+      [
+        2,
+        (at) => {
+          const writer = random.pick(sides);
+          return [
+            ...maybe(0.7, { at, do: 'sync' }),
+            { at, do: 'backup' },
+            random.pick<Step>([
+              { at: writer, do: random.pick(['put', 'delete'] as const), ...object() },
+              { at: writer, do: 'delete version', ...object(), index: 0 },
+            ]),
+            { at: writer, do: 'replicate' },
+            { at, do: 'restore', isSnapshot: true },
+          ];
+        },
+      ],
       [
         1,
         (at) => [

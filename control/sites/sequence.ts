@@ -1,0 +1,115 @@
+/** Notices that a site was put back to a snapshot from before a transfer, however soon after it that happens. */
+import type { EngineContext } from '../../backend/engine/context.ts';
+import { pairRow } from '../../backend/engine/paired_buckets.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
+import { integer, optional } from '../../backend/state/fields.ts';
+import { defineRow, type StateRow } from '../../backend/state/row.ts';
+import { essential } from '../../s3db/database.ts';
+import { progressRow } from './progress.ts';
+import { OtherSite, type AnswerOf, type Report } from './protocol.ts';
+
+export const sequenceRow = defineRow<{ readonly number: number; readonly endedLifeMs?: number | undefined }>({
+  key: 'site:sequence',
+  kind: 'sequence number of this site',
+  version: 1,
+  fields: { number: integer, endedLifeMs: optional(integer) },
+});
+
+export const heardRow = defineRow({
+  key: 'site:heard',
+  kind: 'sequence number of the other site',
+  version: 1,
+  fields: { number: integer },
+});
+
+const attempts = 10;
+
+type Answer = AnswerOf<'ping'>['sequence'];
+
+/**
+ * A site raises its number when the other one asks, and that one stores the answer. A snapshot from before the question has
+ * a lower number than the other site has heard. So whatever a site had before such a question can't vanish unnoticed.
+ */
+export class Sequence {
+  readonly #engine: EngineContext;
+  readonly #startedMs: number;
+  #running: Promise<unknown> = Promise.resolve();
+  #next: Promise<Answer> | undefined;
+
+  constructor(engine: EngineContext) {
+    this.#engine = engine;
+    this.#startedMs = engine.monotonicMs();
+  }
+
+  /** Returns the highest number that the other site has answered. */
+  async heard(): Promise<number> {
+    return (await heardRow.read(this.#engine.state))?.number ?? 0;
+  }
+
+  /**
+   * Asks the other site for a new number, and stores it. Returns undefined if that site's release has no numbers.
+   * @throws RemoteError
+   */
+  async ask(signal = new AbortController().signal): Promise<Answer> {
+    const { state, remotes } = this.#engine;
+    const pair = await pairRow.read(state);
+    if (pair === undefined) return undefined;
+    const other = new OtherSite(remotes, { remote: pair.remote, signal });
+    const { sequence } = await other.call('ping', { heard: await this.heard() });
+    if (sequence === undefined) return undefined;
+    const { number } = sequence;
+    await this.#update(heardRow, (row) => (number > (row?.number ?? 0) ? { number } : undefined));
+    return sequence;
+  }
+
+  /**
+   * Returns whether the other site can no longer lose a finished transfer unnoticed. Concurrent callers share their questions.
+   * @param beganMs start of the transfer, by the monotonic clock
+   */
+  async covers(beganMs: number): Promise<boolean> {
+    // A running question may have been answered before the transfer ended.
+    this.#next ??= this.#running.then(() => {
+      this.#next = undefined;
+      const asking = this.ask();
+      this.#running = Promise.allSettled([asking]);
+      return asking;
+    });
+    try {
+      // A process that has started since the transfer may run on a snapshot from before it.
+      const { uptimeMs = Infinity } = (await this.#next) ?? {};
+      return uptimeMs >= this.#engine.monotonicMs() - beganMs;
+    } catch (error) {
+      if (error instanceof RemoteError) return false;
+      throw error;
+    }
+  }
+
+  /** Answers the other site's question. A copy gives no number, because the original would lack it. */
+  async raise(heard: number): Promise<Answer> {
+    if ((await this.#engine.place.holdOfCopy()) !== undefined) return undefined;
+    await this.check(heard);
+    let number = 0;
+    await this.#update(sequenceRow, (row) => ({ ...row, number: (number = (row?.number ?? 0) + 1) }));
+    return { number, uptimeMs: this.#engine.monotonicMs() - this.#startedMs };
+  }
+
+  /** Ends this site's life if the other one has heard a number that this one doesn't have. */
+  async check(heard = 0): Promise<void> {
+    const { state } = this.#engine;
+    if (heard <= ((await sequenceRow.read(state))?.number ?? 0)) return;
+    const endedLifeMs = (await progressRow.read(state))?.json.life.sinceMs ?? 0;
+    await this.#update(sequenceRow, (row) =>
+      heard > (row?.number ?? 0) ? { number: heard, endedLifeMs } : undefined,
+    );
+  }
+
+  /** Returns whether this site was found to have gone back, and has yet to begin a new life. */
+  async hasEnded({ sinceMs }: Report['life']): Promise<boolean> {
+    return (await sequenceRow.read(this.#engine.state))?.endedLifeMs === sinceMs;
+  }
+
+  async #update<T>(row: StateRow<T>, change: (row: T | undefined) => T | undefined): Promise<void> {
+    if (!(await row.update(this.#engine.state, { change, attempts, conditions: [essential] })))
+      throw new Error('other gateways keep changing the sequence numbers of the pair');
+  }
+}
