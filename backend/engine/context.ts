@@ -50,8 +50,10 @@ export interface EngineContext {
     admits?: ((shipment: Shipment) => Promise<Admission | undefined>) | undefined;
     /** Says whether the paired site answers, and a change of this time wasn't made at a clone of this store. */
     isReal?: ((changedMs: number) => Promise<boolean>) | undefined;
-    /** Says whether the paired site can no longer lose a finished transfer unnoticed. It began at this monotonic time. */
+    /** Says whether neither site can lose a finished transfer unnoticed any more. It began at this monotonic time. */
     isKept?: ((beganMs: number) => Promise<boolean>) | undefined;
+    /** Says whether this site has gone back to a backup or a snapshot, and has yet to get what it has lost. */
+    isBehind?: (() => Promise<boolean>) | undefined;
   };
   /**
    * Resolves if every process of the store can read this format version. 3 has foreign versions, remote content,

@@ -5,12 +5,14 @@ import type { EngineContext } from '../engine/context.ts';
 import { findBucket } from '../engine/read_bucket.ts';
 import { identityRow, recheckRow } from '../engine/rows/replication_rows.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
+import { hasSameChanges } from '../engine/versions/attributes.ts';
 import { copyOn, withCopy, type VersionToQueue } from '../engine/versions/replication_queue.ts';
 import { offerHead } from '../engine/versions/site_removals.ts';
 import { RemoteError, type RemoteHead } from '../remotes/remote.ts';
 import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
-import { copyIdOf, differingAttributes, findCopy, isIntact, type Subject } from './destination.ts';
+import { copyIdOf, findCopy, isIntact } from './destination.ts';
 import { addWitness, type KnownDestination } from './identity.ts';
 import {
   findLocal,
@@ -106,7 +108,7 @@ async function lostAmong(
     // A mere change of a replica would count as done if its original is gone.
     if (found === 'refused') return [isPaired(source) ? version : { ...version, copyId: copyIdOf(subject) }];
     if (!isIntact(subject, found)) return [version];
-    if (isPaired(source) && typeof found === 'object' && (await lacksChange(subject, found)))
+    if (isPaired(source) && typeof found === 'object' && mayLackChange(version.row, found))
       return [{ ...version, copyId: copyIdOf(subject) }];
     if (found !== 'marker')
       await addWitness(context, destination, {
@@ -121,22 +123,12 @@ async function lostAmong(
 }
 
 /**
- * Returns whether a paired site's copy may lack a change of the ACL, the tags or the lock, as after a restore. A copy from
- * before the pairing lacks the owner and the ACL, but may keep a lock of its own.
+ * Returns whether a paired site's copy may lack a change of the ACL, the tags or the lock, as after a restore. Equal values
+ * prove nothing, because the history of the changes decides how later ones are merged.
  */
-async function lacksChange(subject: Subject, head: RemoteHead): Promise<boolean> {
-  const { context, remote, key, row, signal } = subject;
-  const { changedMs = {} } = row;
-  if (Object.keys(changedMs).length === 0) return hasOtherAccess(head.headers, row);
-  const name = { key, versionId: copyIdOf(subject), signal };
-  try {
-    const differing = await differingAttributes(context, { remote, name, head, row });
-    return differing.some((one) => one === 'access' || changedMs[one] !== undefined);
-  } catch (error) {
-    // The sender reports a refusal for its version.
-    if (error instanceof RemoteError && !error.isTransient) return true;
-    throw error;
-  }
+function mayLackChange(row: VersionRow, head: RemoteHead): boolean {
+  // A copy from before the pairing lacks the owner and the ACL.
+  return !hasSameChanges(row, {}) || hasOtherAccess(head.headers, row);
 }
 
 /** The other site may have the expired version without a marker, and the rule may be gone. */

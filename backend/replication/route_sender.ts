@@ -401,7 +401,7 @@ export class RouteSender {
     return result.failure?.blocksKey === true ? 'blocked' : 'passed';
   }
 
-  /** An entry stays in the queue as long as a snapshot of the paired site could lack it unnoticed. */
+  /** An entry stays in the queue as long as a snapshot of either site could lack it unnoticed. */
   async #isKept(
     bucket: Bucket,
     { result, beganMs }: { readonly result: Result; readonly beganMs: number },

@@ -20,7 +20,6 @@ import { follow, opened } from './orders.ts';
 import { agreeOn, hasCaughtUp, isFilled, type Meeting, type OwnSite } from './own_site.ts';
 import { isLifeOver, progressRow, readProgress, type Progress } from './progress.ts';
 import { askForSendable } from './sendable.ts';
-import { heardRow, sequenceRow } from './sequence.ts';
 import { subjectNames, type SubjectName } from './subject.ts';
 import { followDialect } from './dialect.ts';
 
@@ -307,8 +306,8 @@ export class Exchange {
     if (problem !== undefined) throw new Error(problem);
     for (const what of await this.#site.shared.identities.waiting())
       engine.logger.warn({ what }, `this has only a part of the other site's last change; ${partAdvice}`);
-    const ofRemote = [remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
-    const operations = [pairRow, progressRow, sequenceRow, heardRow, ...ofRemote].map((row) => row.delete());
+    const rows = [pairRow, progressRow, remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
+    const operations = [...rows.map((row) => row.delete()), ...(await this.#site.sequence.forget())];
     await tryBatch(engine.state, { conditions: [pairRow.unchanged(stored), essential], operations });
     this.#outcomes.clear();
   }

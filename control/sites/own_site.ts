@@ -14,6 +14,7 @@ import type { RouteStatus } from '../../backend/replication/control.ts';
 import { probeAnswer } from '../../backend/replication/protocol.ts';
 import { readStatus } from '../../backend/replication/status.ts';
 import type { Route } from '../../backend/replication_configuration.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { SiteKeys } from '../../iam/credentials/site_keys.ts';
@@ -53,6 +54,11 @@ export interface Meeting {
   readonly theirs: Report;
 }
 
+interface Greeting {
+  readonly wantsQueue: boolean;
+  readonly signal: AbortSignal;
+}
+
 interface Wanted {
   readonly withQueue: boolean;
   /** As in the call `hello`. */
@@ -70,6 +76,7 @@ export class OwnSite {
   readonly shared: Readonly<Record<SubjectName, SharedSubject>>;
   readonly address: AddressProof;
   readonly sequence: Sequence;
+  #firstMeeting: Promise<void> | undefined;
 
   constructor(options: SiteOptions) {
     const { engine, sealer } = options;
@@ -114,15 +121,40 @@ export class OwnSite {
    * Asks the other site, and follows its order if that is the later one.
    * @throws RemoteError
    */
-  async meet(
-    known: Pair,
-    { wantsQueue, signal }: { wantsQueue: boolean; signal: AbortSignal },
-  ): Promise<Meeting> {
-    const hello = { orderId: known.order.id, wantsQueue, heard: await this.sequence.heard() };
-    const theirs = await this.other(known, signal).call('hello', hello);
-    await this.sequence.check(theirs.heard);
+  async meet(known: Pair, greeting: Greeting): Promise<Meeting> {
+    const theirs = await this.#greet(known, greeting);
     const pair = await follow(this.engine, mirrored(theirs.order));
     return { pair, theirs, ours: await this.report(pair, { withQueue: false }) };
+  }
+
+  async #greet(pair: Pair, { wantsQueue, signal }: Greeting): Promise<Report> {
+    const hello = { orderId: pair.order.id, wantsQueue, heard: await this.sequence.heard() };
+    const theirs = await this.other(pair, signal).call('hello', hello);
+    await this.sequence.check(theirs.heard);
+    return theirs;
+  }
+
+  /** Returns whether this site has gone back to a backup or a snapshot, and has yet to get what it has lost. */
+  async isBehind(): Promise<boolean> {
+    const { state, place } = this.engine;
+    const pair = await pairRow.read(state);
+    if (pair === undefined) return false;
+    // Only the other site can tell that this process has started on a snapshot. If it is down, this site goes on alone.
+    this.#firstMeeting ??= this.#greet(pair, {
+      wantsQueue: false,
+      signal: new AbortController().signal,
+    }).then(
+      () => undefined,
+      (error: unknown) => {
+        if (error instanceof RemoteError) return;
+        this.#firstMeeting = undefined;
+        throw error;
+      },
+    );
+    await this.#firstMeeting;
+    const progress = await readProgress(state, pair);
+    if (progress.restoredMs !== undefined && progress.isFilled !== true) return true;
+    return isLifeOver(progress, await place.origin()) || this.sequence.hasEnded(progress.life);
   }
 
   async report(pair: Pair, { withQueue, sendableWithout }: Wanted): Promise<Report> {

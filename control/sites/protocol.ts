@@ -248,7 +248,9 @@ export class OtherSite {
       { isUrgent: true },
     );
     // Counting long queues takes a while, and so does the search for the effects of a dialect.
-    const timeoutMs = timeoutsMs[name] * (('wantsQueue' in body && body.wantsQueue) || 'to' in body ? 4 : 1);
+    const isLong = ('wantsQueue' in body && body.wantsQueue) || 'to' in body;
+    // A call back is a second `ping` within the first.
+    const timeoutMs = timeoutsMs[name] * (isLong ? 4 : 'callsBack' in body ? 2 : 1);
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(timeoutMs)]);
     const sent = await bucket
       .send({ method: 'POST', key: name, body: Buffer.from(encodeJson(body)), signal })

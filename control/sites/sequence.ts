@@ -4,7 +4,7 @@ import { pairRow } from '../../backend/engine/paired_buckets.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { integer, optional } from '../../backend/state/fields.ts';
 import { defineRow, type StateRow } from '../../backend/state/row.ts';
-import { essential } from '../../s3db/database.ts';
+import { essential, type Operation } from '../../s3db/database.ts';
 import { progressRow } from './progress.ts';
 import { OtherSite, type AnswerOf, type Report } from './protocol.ts';
 
@@ -23,8 +23,10 @@ export const heardRow = defineRow({
 });
 
 const attempts = 10;
+/** More than all questions that can be under way, so that they can't catch up with it. */
+const leap = 1000;
 
-type Answer = AnswerOf<'ping'>['sequence'];
+type Answer = AnswerOf<'ping'>;
 
 /**
  * A site raises its number when the other one asks, and that one stores the answer. A snapshot from before the question has
@@ -47,37 +49,46 @@ export class Sequence {
   }
 
   /**
-   * Asks the other site for a new number, and stores it. Returns undefined if that site's release has no numbers.
+   * Asks the other site for a new number, and stores it. The answer has none if that site's release has no numbers.
    * @throws RemoteError
    */
-  async ask(signal = new AbortController().signal): Promise<Answer> {
-    const { state, remotes } = this.#engine;
+  async ask(options: { readonly callsBack?: true } = {}): Promise<Answer> {
+    const { state, remotes, monotonicMs } = this.#engine;
     const pair = await pairRow.read(state);
-    if (pair === undefined) return undefined;
-    const other = new OtherSite(remotes, { remote: pair.remote, signal });
-    const { sequence } = await other.call('ping', { heard: await this.heard() });
-    if (sequence === undefined) return undefined;
-    const { number } = sequence;
-    await this.#update(heardRow, (row) => (number > (row?.number ?? 0) ? { number } : undefined));
-    return sequence;
+    if (pair === undefined) return {};
+    const other = new OtherSite(remotes, { remote: pair.remote, signal: new AbortController().signal });
+    const [heard, askedMs] = [await this.heard(), monotonicMs()];
+    const answer = await other.call('ping', { ...options, heard });
+    if (answer.sequence === undefined) return answer;
+    const { number, uptimeMs } = answer.sequence;
+    const hasRestarted = uptimeMs < monotonicMs() - askedMs;
+    await this.#update(heardRow, (row) => {
+      const known = row?.number ?? 0;
+      // A late question may have raised a snapshot's number to one that was given meanwhile. That counts as going back.
+      if (hasRestarted && known > heard) return { number: Math.max(known, number) + leap };
+      return number > known ? { number } : undefined;
+    });
+    return answer;
   }
 
   /**
-   * Returns whether the other site can no longer lose a finished transfer unnoticed. Concurrent callers share their questions.
+   * Returns whether neither site can lose a finished transfer unnoticed any more. Concurrent callers share their questions.
    * @param beganMs start of the transfer, by the monotonic clock
    */
   async covers(beganMs: number): Promise<boolean> {
     // A running question may have been answered before the transfer ended.
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;
-      const asking = this.ask();
+      // The call back before the transfer doesn't cover a change whose time was too early.
+      const asking = this.ask({ callsBack: true });
       this.#running = Promise.allSettled([asking]);
       return asking;
     });
     try {
+      const { sequence, isReached } = await this.#next;
+      if (sequence === undefined) return true;
       // A process that has started since the transfer may run on a snapshot from before it.
-      const { uptimeMs = Infinity } = (await this.#next) ?? {};
-      return uptimeMs >= this.#engine.monotonicMs() - beganMs;
+      return isReached === true && sequence.uptimeMs >= this.#engine.monotonicMs() - beganMs;
     } catch (error) {
       if (error instanceof RemoteError) return false;
       throw error;
@@ -85,7 +96,7 @@ export class Sequence {
   }
 
   /** Answers the other site's question. A copy gives no number, because the original would lack it. */
-  async raise(heard: number): Promise<Answer> {
+  async raise(heard: number): Promise<Answer['sequence']> {
     if ((await this.#engine.place.holdOfCopy()) !== undefined) return undefined;
     await this.check(heard);
     let number = 0;
@@ -106,6 +117,12 @@ export class Sequence {
   /** Returns whether this site was found to have gone back, and has yet to begin a new life. */
   async hasEnded({ sinceMs }: Report['life']): Promise<boolean> {
     return (await sequenceRow.read(this.#engine.state))?.endedLifeMs === sinceMs;
+  }
+
+  /** Returns the operations for the end of a pair. The own number stays, because a backup of the other site may have heard it. */
+  async forget(): Promise<Operation[]> {
+    const { number = 0 } = (await sequenceRow.read(this.#engine.state)) ?? {};
+    return [heardRow.delete(), sequenceRow.put({ number })];
   }
 
   async #update<T>(row: StateRow<T>, change: (row: T | undefined) => T | undefined): Promise<void> {

@@ -41,8 +41,6 @@ const maxFailoverLagMs = 60_000;
 const maxListed = 5;
 /** The calls that an administrator of this site signs. */
 const beforePairing: readonly CallName[] = ['past', 'expiry', 'join'];
-/** It must end before the `ping` that has asked for it. */
-const callBackMs = 3000;
 const maxAnswerBytes = 4 * 1024 ** 2;
 
 interface Steering {
@@ -72,6 +70,7 @@ export class Sites {
     options.engine.pair.admits = (shipment) => this.#clearance.admits(shipment);
     options.engine.pair.isReal = (changedMs) => this.own.address.covers(changedMs);
     options.engine.pair.isKept = (beganMs) => this.own.sequence.covers(beganMs);
+    options.engine.pair.isBehind = () => this.own.isBehind();
   }
 
   async pair(request: PairRequest, signal: AbortSignal): Promise<Paired> {
@@ -278,7 +277,7 @@ export class Sites {
   async #callBack(): Promise<boolean> {
     await requirePair(this.own.engine);
     try {
-      await this.own.sequence.ask(AbortSignal.timeout(callBackMs));
+      await this.own.sequence.ask();
       return true;
     } catch (error) {
       if (error instanceof RemoteError) return false;

@@ -5,6 +5,8 @@ import type { VersionRow } from '../rows/version_row.ts';
 /** What can change in a version, and is replicated. */
 type Attributes = Pick<VersionRow, 'tags' | 'lock' | 'changedMs'>;
 
+type History = Pick<VersionRow, 'changedMs' | 'aclWrites'>;
+
 const names = ['tags', 'retention', 'legalHold'] as const;
 type Name = (typeof names)[number];
 
@@ -24,7 +26,7 @@ export function stampChanges(
 }
 
 /** Returns whether two rows of a version have had the same changes, of those that are replicated. */
-export function hasSameChanges(a: VersionRow, b: VersionRow): boolean {
+export function hasSameChanges(a: History, b: History): boolean {
   const [ofA, ofB] = [a, b].map((row) => [row.changedMs ?? {}, row.aclWrites ?? []]);
   return isDeepStrictEqual(ofA, ofB);
 }

@@ -52,12 +52,16 @@ export function holdsBackRules(copy: Copy | undefined): boolean {
 
 /** Returns whether the version is queued, or a running walk over the bucket may still queue it. */
 export async function awaitsReplication(
-  { state }: EngineContext,
+  { state, pair }: EngineContext,
   { bucket, key }: Target,
   row: VersionRow,
 ): Promise<boolean> {
-  // A restored site may have rules and markers that are long gone, and what it expires is hidden at both sites.
-  if (isPaired(bucket.row) && (await state.exists('state', auditHaltedKey))) return true;
+  // A restored site may have rules, tags and markers that are long gone, and what it expires is hidden at both sites.
+  if (
+    isPaired(bucket.row) &&
+    ((await state.exists('state', auditHaltedKey)) || (await pair.isBehind?.()) === true)
+  )
+    return true;
   for (const route of routesOf(bucket.row)) {
     const [copy, rule] = [copyOn(route, row), ruleFor(rulesOf(bucket.row, route), { key, row })];
     if (holdsBackRules(copy)) return true;

@@ -170,7 +170,9 @@ it('proves its address once for all versions in the queue', async () => {
   const answer = vi.spyOn(west.sites, 'answer');
   await east.replicator.runNow();
   expect(await has(west, '/fixed/49')).toBe(true);
-  expect(answer.mock.calls.filter(([call]) => call.body.includes('callsBack'))).toHaveLength(1);
+  expect(
+    answer.mock.calls.filter(([call]) => call.name === 'ping' && !call.body.includes('heard')),
+  ).toHaveLength(1);
 });
 
 it.each([

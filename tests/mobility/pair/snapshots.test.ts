@@ -1,5 +1,7 @@
 /** Tests that a site which is put back to a snapshot gets what it has lost, however soon after the snapshot that happens. */
 import { describe, expect, it, vi } from 'vitest';
+import { pairRow } from '../../../backend/engine/paired_buckets.ts';
+import { readProgress } from '../../../control/sites/progress.ts';
 import { saysEqual } from './judge.ts';
 import type { PairedSite } from './site.ts';
 import { has, key, settle, signal, statusAt, twoSites } from './two_sites.ts';
@@ -10,6 +12,10 @@ async function shownAt(site: PairedSite): Promise<string[]> {
   const lines = ['GET /fixed/k', 'GET /fixed/k?tagging=', 'GET /fixed/new'];
   const answers = await Promise.all(lines.map((line) => site.send(line, { key })));
   return answers.map(({ status, body }) => (status === 200 ? String(body) : String(status)));
+}
+
+async function restoredMsOf({ machine: { state } }: PairedSite) {
+  return (await readProgress(state, (await pairRow.read(state))!)).restoredMs;
 }
 
 /** Returns sites with one object, and a snapshot of east. */
@@ -177,4 +183,78 @@ it("doesn't take the numbers of a clone for those of the real site", async () =>
   }
   await settle(sites);
   expect(rechecks.flatMap(({ mock }) => mock.calls)).toEqual([]);
+});
+
+it.each([0, 1000])('notices the snapshot of a sender whose other gateway is %i ms behind', async (lagMs) => {
+  const sites = await twoSites();
+  const { east, world } = sites;
+  await east.send('PUT /fixed/k', { key });
+  await east.replicator.runNow();
+  const rows = new Map(east.machine.state.rows);
+  world.nowMs += 300 - lagMs;
+  await east.send('PUT /fixed/new', { key });
+  world.nowMs += lagMs;
+  await east.replicator.runNow();
+  expect(await has(sites.west, '/fixed/new')).toBe(true);
+  await east.restart(rows);
+  await settle(sites);
+  expect(await has(east, '/fixed/new')).toBe(true);
+});
+
+it('notices a snapshot if a question from before the transfer arrives late', async () => {
+  const sites = await twoSites();
+  const { east, west } = sites;
+  await west.send('PUT /fixed/k', { key });
+  await sites.sync();
+  const rows = new Map(east.machine.state.rows);
+  const gate = Promise.withResolvers<undefined>();
+  const entered = Promise.withResolvers<undefined>();
+  const answer = east.sites.answer.bind(east.sites);
+  east.sites.answer = async (call) => {
+    east.sites.answer = answer;
+    entered.resolve(undefined);
+    await gate.promise;
+    return east.sites.answer(call);
+  };
+  const late = west.sites.own.sequence.ask();
+  await entered.promise;
+  await west.send('PUT /fixed/new', { key });
+  await west.replicator.runNow();
+  sites.world.nowMs += 1000;
+  await east.restart(rows);
+  gate.resolve(undefined);
+  await late;
+  await settle(sites);
+  expect(await has(east, '/fixed/new')).toBe(true);
+});
+
+it("doesn't call the healthy site restored after the other one is restored to an earlier pair", async () => {
+  const sites = await twoSites();
+  const { east, west } = sites;
+  for (let count = 0; count < 30; count++) {
+    await east.send(`PUT /fixed/${count}`, { key });
+    await east.replicator.runNow();
+  }
+  await sites.sync();
+  const rows = new Map(east.machine.state.rows);
+  await east.sites.unpair({ force: true, signal });
+  await sites.exchange();
+  await sites.pair();
+  await settle(sites);
+  await east.restore(rows);
+  await east.resume();
+  await sites.pair();
+  await settle(sites);
+  expect(await restoredMsOf(west)).toBeUndefined();
+});
+
+it('calls no site restored after a replacement', async () => {
+  const sites = await twoSites();
+  const { east, west } = sites;
+  await east.send('PUT /fixed/k', { key });
+  await sites.sync();
+  await west.replace();
+  await sites.pair();
+  await settle(sites);
+  expect([await restoredMsOf(east), await restoredMsOf(west)]).toEqual([undefined, undefined]);
 });

@@ -1,0 +1,157 @@
+/** Tests that a site which has gone back gets the history of its versions, and expires nothing by stale tags. */
+import { describe, expect, it } from 'vitest';
+import { saysEqual } from './judge.ts';
+import type { PairedSite } from './site.ts';
+import { has, key, settle, statusAt, twoSites, type TwoSites } from './two_sites.ts';
+
+const tags = (value: string) =>
+  `<Tagging><TagSet><Tag><Key>of</Key><Value>${value}</Value></Tag></TagSet></Tagging>`;
+const hold = (status: string) => `<LegalHold><Status>${status}</Status></LegalHold>`;
+const lock =
+  '<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>';
+const rowsOf = (site: PairedSite) => new Map(site.machine.state.rows);
+
+async function ok(site: PairedSite, line: string, body = '') {
+  const answer = await site.send(line, { key, body });
+  expect(answer.status, `${line} ${String(answer.body)}`).toBeLessThan(300);
+  return answer;
+}
+
+async function expectSame({ east, west }: TwoSites, line: string, { isAnonymous = false } = {}) {
+  const [atEast, atWest] = await Promise.all(
+    [east, west].map(async (site) => {
+      const { status, body } = await site.send(line, { key: isAnonymous ? undefined : key });
+      return status === 200 ? String(body).slice(-120) : status;
+    }),
+  );
+  expect(atEast).toEqual(atWest);
+  expect(saysEqual(await statusAt(east))).toBe(true);
+}
+
+describe('a change that was undone before the restore', () => {
+  it.each([
+    ['private', false, true],
+    ['public', true, true],
+    ['private, without a restore', false, false],
+  ])('of an ACL that is %s leaves the next ACL equal', async (_, isPublic, goesBack) => {
+    const sites = await twoSites();
+    const { east, west } = sites;
+    await east.send('DELETE /fixed?publicAccessBlock=', { key });
+    await ok(
+      east,
+      'PUT /fixed?ownershipControls=',
+      '<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>',
+    );
+    await ok(east, 'PUT /fixed/k', 'first');
+    const closed = String((await ok(east, 'GET /fixed/k?acl=')).body);
+    const open = closed.replace(
+      '</AccessControlList>',
+      '<Grant><Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="Group"><URI>http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee><Permission>READ</Permission></Grant></AccessControlList>',
+    );
+    const [base, other] = isPublic ? [open, closed] : [closed, open];
+    if (isPublic) await ok(east, 'PUT /fixed/k?acl=', base);
+    await settle(sites);
+    const rows = rowsOf(east);
+    for (const acl of [other, base]) {
+      await ok(west, 'PUT /fixed/k?acl=', acl);
+      await sites.sync();
+    }
+    if (goesBack) await east.restart(rows);
+    await settle(sites);
+    await ok(east, 'PUT /fixed/k?acl=', other);
+    await settle(sites);
+    await expectSame(sites, 'GET /fixed/k', { isAnonymous: true });
+  });
+
+  it('of a legal hold leaves the next hold equal, if a clock was ahead', async () => {
+    const sites = await twoSites();
+    const { east, west, world } = sites;
+    await ok(east, 'PUT /fixed?object-lock=', lock);
+    await ok(east, 'PUT /fixed/k', 'first');
+    await ok(east, 'PUT /fixed/k?legal-hold=', hold('OFF'));
+    await settle(sites);
+    const rows = rowsOf(east);
+    world.nowMs += 3_600_000;
+    for (const status of ['ON', 'OFF']) await ok(west, 'PUT /fixed/k?legal-hold=', hold(status));
+    world.nowMs -= 3_600_000;
+    await sites.sync();
+    await east.restart(rows);
+    for (let round = 0; round < 4; round++) {
+      world.nowMs += 20_000;
+      await sites.sync();
+    }
+    await ok(east, 'PUT /fixed/k?legal-hold=', hold('ON'));
+    await settle(sites);
+    await expectSame(sites, 'GET /fixed/k?legal-hold=');
+  });
+
+  it('of a legal hold leaves the answers equal', async () => {
+    const sites = await twoSites();
+    const { east, west } = sites;
+    await ok(east, 'PUT /fixed?object-lock=', lock);
+    await ok(east, 'PUT /fixed/k', 'first');
+    await settle(sites);
+    const rows = rowsOf(east);
+    for (const status of ['ON', 'OFF']) await ok(west, 'PUT /fixed/k?legal-hold=', hold(status));
+    await sites.sync();
+    await east.restart(rows);
+    await settle(sites);
+    await expectSame(sites, 'GET /fixed/k?legal-hold=');
+  });
+});
+
+it('brings back a retention that has ended since', async () => {
+  const sites = await twoSites();
+  const { east, west, world } = sites;
+  await ok(east, 'PUT /fixed?object-lock=', lock);
+  await ok(east, 'PUT /fixed/k', 'first');
+  await settle(sites);
+  const rows = rowsOf(east);
+  const until = new Date(world.nowMs + 60_000).toISOString();
+  await ok(
+    west,
+    'PUT /fixed/k?retention=',
+    `<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>${until}</RetainUntilDate></Retention>`,
+  );
+  await sites.sync();
+  world.nowMs += 120_000;
+  await east.restart(rows);
+  await settle(sites);
+  await expectSame(sites, 'GET /fixed/k?retention=');
+});
+
+it.each([
+  ['east', 'snapshot'],
+  ['west', 'snapshot'],
+  ['west', 'snapshot and own walk'],
+  ['west', 'backup'],
+  ['west', 'nothing'],
+] as const)('keeps a version whose expiry tag %s has removed, after %s', async (at, how) => {
+  const sites = await twoSites();
+  const { east, west, world } = sites;
+  await ok(
+    east,
+    'PUT /fixed?lifecycle=',
+    '<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Filter><Tag><Key>of</Key><Value>trash</Value></Tag></Filter><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>',
+  );
+  await ok(east, 'PUT /fixed/k', 'first');
+  await ok(east, 'PUT /fixed/k?tagging=', tags('trash'));
+  await settle(sites);
+  const rows = rowsOf(east);
+  await ok(sites[at], 'PUT /fixed/k?tagging=', tags('keep'));
+  await sites.sync();
+  world.nowMs += 3 * 86_400_000;
+  await sites.sync();
+  if (how === 'backup') {
+    await east.restore(rows);
+    await east.resume();
+  } else if (how !== 'nothing') await east.restart(rows);
+  if (how !== 'snapshot') {
+    await sites.exchange();
+    await east.replicator.runNow();
+  }
+  await east.engine.runLifecycle();
+  await settle(sites);
+  expect(saysEqual(await statusAt(west))).toBe(true);
+  expect([await has(east, '/fixed/k'), await has(west, '/fixed/k')]).toEqual([true, true]);
+});
