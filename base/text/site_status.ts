@@ -46,7 +46,7 @@ export function sidesOf<State extends Side>(pair: Pair<State>): (readonly [strin
 }
 
 export function writesText(side: Side): string {
-  return `${writes[side.writes]}${side.is_confirmed ? '' : ' (not confirmed)'}`;
+  return `${writes[side.writes]}${side.is_confirmed ? '' : ' (not known to be in force)'}`;
 }
 
 export function equalityText(isEqual: boolean | null): string {
@@ -114,6 +114,9 @@ export function oldVersionsText({
 export function parseExpiryDays(text: string): number {
   return text === 'off' ? 0 : Number(/^([1-9]\d{0,4}) ?d$/.exec(text)?.[1]);
 }
+
+export const restoredText =
+  'this site has gone back to a backup or a snapshot; it may lack more than is listed until both sites have checked all versions';
 
 export const olderReleaseText =
   'has a release before 0.20. Until it is upgraded, a deleted version or marker can stay current at one site';

@@ -7,6 +7,7 @@ import {
   lackText,
   oldVersionsText,
   olderReleaseText,
+  restoredText,
   sidesOf,
   troublesOf,
   writesText,
@@ -132,6 +133,7 @@ function pairRows(pair: SitePair): (readonly [string, string])[] {
   const served = `${counted(leftOut.length, 'bucket')} serving a directory: ${leftOut.join(', ')}`;
   return [
     ['Other site', `${pair.name} at ${pair.endpoint}, paired ${readableTime(pair.paired_at)}`],
+    ...(pair.is_restored ? [['Restore', restoredText] as const] : []),
     ...(pair.has_older_release ? [['Release', `${pair.name} ${olderReleaseText}`] as const] : []),
     ['Last exchange', pair.last_exchange_at === null ? 'none yet' : readableTime(pair.last_exchange_at)],
     ['Users, policies', equalityText(pair.identities_equal)],

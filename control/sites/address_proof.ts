@@ -170,5 +170,5 @@ export async function unreachedWarning(engine: EngineContext): Promise<string | 
   // A clock that was set back must not hide the warning.
   const ageMs = challenge === undefined ? 0 : Math.abs(engine.clock() - challenge.sinceMs);
   if (ageMs <= overdueMs || !(await hasFormat(engine, 14))) return undefined;
-  return `the paired site hasn't reached this store for ${readableDuration(ageMs / 1000)}, so all changes wait, revocations too: ${unreachedAdvice}`;
+  return `the paired site hasn't reached this store for ${readableDuration(ageMs / 1000)}, so this site's changes wait, revocations too: ${unreachedAdvice}`;
 }

@@ -134,10 +134,9 @@ export class OwnSite {
     return theirs;
   }
 
-  /** Returns whether this site has gone back to a backup or a snapshot, and has yet to get what it has lost. */
+  /** Like `isRestored`, but asks the other site at its first call. */
   async isBehind(): Promise<boolean> {
-    const { state, place } = this.engine;
-    const pair = await pairRow.read(state);
+    const pair = await pairRow.read(this.engine.state);
     if (pair === undefined) return false;
     // Only the other site can tell that this process has started on a snapshot. If it is down, this site goes on alone.
     this.#firstMeeting ??= this.#greet(pair, {
@@ -152,6 +151,12 @@ export class OwnSite {
       },
     );
     await this.#firstMeeting;
+    return this.isRestored(pair);
+  }
+
+  /** Returns whether this site has gone back to a backup or a snapshot, and has yet to get what it has lost. */
+  async isRestored(pair: Pair): Promise<boolean> {
+    const { state, place } = this.engine;
     const progress = await readProgress(state, pair);
     if (progress.restoredMs !== undefined && progress.isFilled !== true) return true;
     return isLifeOver(progress, await place.origin()) || this.sequence.hasEnded(progress.life);

@@ -89,6 +89,11 @@ export const pair = named('SitePair', {
   endpoint: text,
   paired_at: time,
   is_ending: z.boolean(),
+  is_restored: z
+    .boolean()
+    .describe(
+      'Whether this site has gone back to a backup or a snapshot, and has yet to get what it has lost.',
+    ),
   needs_confirmation: z
     .boolean()
     .describe('Whether this store was copied, moved or restored, and sends nothing until it is confirmed.'),

@@ -67,6 +67,7 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
     endpoint: (await remoteRows.at(pair.remote).read(state))?.endpoint ?? '',
     paired_at: isoTime(pair.pairedMs),
     is_ending: pair.isEnding === true,
+    is_restored: await site.isRestored(pair),
     needs_confirmation: (await place.hold()) !== undefined,
     delete_versions: pair.deleteVersions,
     read_through: pair.readThrough,

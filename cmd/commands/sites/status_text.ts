@@ -5,6 +5,7 @@ import {
   lackText,
   oldVersionsText,
   olderReleaseText,
+  restoredText,
   sidesOf,
   troublesOf,
   writesText,
@@ -28,6 +29,7 @@ export function statusLines(pair: SitePair): string[] {
     `users and policies: ${equalityText(pair.identities_equal)}; buckets and settings: ${equalityText(pair.settings_equal)}`,
     `deletions of versions: ${onOff(pair.delete_versions)}; reads from the other site: ${onOff(pair.read_through)}`,
     `old versions: ${oldVersionsText(pair)}`,
+    ...(pair.is_restored ? [restoredText] : []),
     ...(pair.has_older_release ? [`${pair.name} ${olderReleaseText}`] : []),
     ...pair.left_out.map((bucket) => `bucket ${bucket} serves a directory, and isn't replicated`),
     ...sides.flatMap(([, side]) =>

@@ -1672,6 +1672,8 @@ SitePair = TypedDict("SitePair", {
     "endpoint": str,
     "paired_at": str,
     "is_ending": bool,
+    # Whether this site has gone back to a backup or a snapshot, and has yet to get what it has lost.
+    "is_restored": bool,
     # Whether this store was copied, moved or restored, and sends nothing until it is confirmed.
     "needs_confirmation": bool,
     "delete_versions": bool,

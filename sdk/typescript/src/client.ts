@@ -1699,6 +1699,8 @@ export interface SitePair {
   endpoint: string;
   paired_at: string;
   is_ending: boolean;
+  /** Whether this site has gone back to a backup or a snapshot, and has yet to get what it has lost. */
+  is_restored: boolean;
   /** Whether this store was copied, moved or restored, and sends nothing until it is confirmed. */
   needs_confirmation: boolean;
   delete_versions: boolean;

@@ -55,6 +55,9 @@ describe.each(['east', 'west'] as const)(
       await sites[at].replicator.runNow();
       await sites.east.restart(sites.rows);
       expect(saysEqual(await statusAt(sites[asked]))).toBe(false);
+      expect((await statusAt(sites[asked])).is_restored).toBe(asked === 'east');
+      await settle(sites);
+      expect((await statusAt(sites[asked])).is_restored).toBe(false);
     });
 
     it.each(['east', 'west'] as const)('and later writes at %s hide nothing', async (writer) => {
