@@ -87,6 +87,14 @@ export function requireTerms(bucket: Pick<Bucket, 'settings'>, terms: readonly s
     );
 }
 
+/**
+ * Returns whether a request only asks if its version was deleted. All others name the terms of both sites, and learn of a
+ * deletion only under those, because their sender then uncovers an older version.
+ */
+export function isProbe(terms: readonly string[] | undefined): boolean {
+  return terms?.length === 1;
+}
+
 export function meetsTerms(bucket: Pick<Bucket, 'settings'>, terms: readonly string[] | undefined): boolean {
   return terms?.includes(termsOf(bucket)) !== false;
 }

@@ -7,6 +7,7 @@ import { queueEntries, type Failure, type QueueEntry } from '../engine/rows/repl
 import type { ContentRow } from '../engine/rows/content_row.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
+import { headOf } from '../engine/versions/targets.ts';
 import { KeyRefusedError } from '../content/encryption/errors.ts';
 import { ContentMismatchError, ContentMissingError } from '../data_store.ts';
 import { RemoteError, type RemoteVersion } from '../remotes/remote.ts';
@@ -87,8 +88,9 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
     if (!destination.takesNotices && row.withdrawn !== undefined) return { stored, unwanted: row };
     const copyId = await (destination.isS3d ? sendToS3d(transfer) : sendToOther(transfer));
     return { stored, sent: { row, copyId } };
-  } catch (error) {
+  } catch (caught) {
     signal.throwIfAborted();
+    const error = postponedIfExposing(caught, attempt);
     const checkedRestoreMs = restoreCheckedBy(error, attempt);
     if (checkedRestoreMs !== undefined) return { stored, checkedRestoreMs };
     const failed = { ...failureOf(error, attempt), atMs: Math.floor(context.clock()) };
@@ -105,6 +107,19 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
     if (probed.unwanted !== undefined) return probed;
     return { stored, failure: { ...failure, ...(probed.failure !== undefined && { isUndecided: true }) } };
   }
+}
+
+/**
+ * The other site has made an older version current by its deletion, under its own settings. So the deletion of a newest version
+ * is followed only once the settings here are the same.
+ */
+function postponedIfExposing(error: unknown, { local, terms = [] }: Attempt): unknown {
+  const isNewest = headOf(local)?.row.versionId === local.version.row.versionId;
+  if (!(error instanceof RemoteError) || error.code !== 'VersionWasDeleted') return error;
+  if (!isNewest || new Set(terms).size < 2) return error;
+  const message =
+    'the other site has deleted it; that applies here once both sites have the same settings for access';
+  return new RemoteError(message, { code: 'OperationAborted', isTransient: false });
 }
 
 /**

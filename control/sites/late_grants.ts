@@ -5,6 +5,7 @@
 import type { Pair } from '../../backend/engine/paired_buckets.ts';
 import { hasFormat, type EngineContext } from '../../backend/engine/context.ts';
 import type { Shipment } from '../../backend/engine/other_site.ts';
+import { findBucket } from '../../backend/engine/read_bucket.ts';
 import {
   ageOf,
   backfillRow,
@@ -77,8 +78,11 @@ export async function readDebts(
       ? { owed: [route.bucket], refused: [] }
       : { owed: [], refused: await findRefused(engine, route, asked.beforeMs) },
   );
+  const owed = debts.flatMap((debt) => debt.owed);
+  const rows = await mapConcurrently(owed, routesAtOnce, (name) => findBucket(engine, name));
   return {
-    buckets: debts.flatMap(({ owed }) => owed),
+    buckets: owed,
+    owners: rows.flatMap((found) => (found === undefined ? [] : [[found.row.name, found.row.owner.id]])),
     refused: debts.flatMap(({ refused }) => refused),
     lifeSinceMs,
   };
@@ -158,8 +162,12 @@ export function waitOfRights(
     const progress = await readProgress(engine.state, pair);
     const debts = await other.call('debts', { beforeMs, wasEmpty: progress.wasEmpty === true });
     if (debts.lifeSinceMs !== progress.life.sinceMs && !(await buckets.isEmpty())) return {};
+    const owners = new Map(debts.owners);
     for (const bucket of new Set(debts.buckets).difference(new Set(stuck))) {
       if (!(await buckets.hasVersions(bucket))) continue;
+      // Nothing of another account's bucket arrives in its namesake here.
+      if (owners.has(bucket) && owners.get(bucket) !== (await findBucket(engine, bucket))?.row.owner.id)
+        continue;
       const obstacle = `${pair.remote} has yet to send earlier changes of bucket ${bucket}; at ${pair.remote}, see 's3d admin health' and 'replication status'`;
       return engine.clock() - beforeMs > patienceMs ? { obstacle } : {};
     }

@@ -143,7 +143,13 @@ export const calls = {
   /** Asks the same of all buckets. A site that began empty needn't wait for the versions from before the pairing. */
   debts: {
     body: z.object({ beforeMs: z.number(), wasEmpty: z.boolean() }),
-    answer: z.object({ buckets: z.array(text), refused: z.array(refusedChange), lifeSinceMs: z.number() }),
+    answer: z.object({
+      buckets: z.array(text),
+      /** Pairs of such a bucket and its owner. Absent before release 0.21.1. */
+      owners: z.array(z.tuple([text, text])).optional(),
+      refused: z.array(refusedChange),
+      lifeSinceMs: z.number(),
+    }),
   },
   /** An administrator signs it before `join`. The answer has the buckets whose expiry would free nothing. */
   expiry: {

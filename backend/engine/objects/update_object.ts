@@ -3,7 +3,7 @@ import type { Bucket, ObjectLock, ObjectUpdated, UpdateObjectRequest } from '../
 import { BackendError } from '../../errors.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
-import { pairBeganMs, requireTerms } from '../paired_buckets.ts';
+import { isProbe, pairBeganMs, requireTerms } from '../paired_buckets.ts';
 import { mergeAccess } from '../versions/acl_writes.ts';
 import { mergeAttributes } from '../versions/attributes.ts';
 import { checkInFuture, checkRetentionChange, requireLockOf } from '../versions/object_lock.ts';
@@ -78,8 +78,9 @@ function merged(
   version: { readonly bucket: Bucket; readonly row: VersionRow },
 ): VersionRow {
   const isDeleted = version.row.withdrawn !== undefined && foreign?.original?.withdrawn === undefined;
+  const terms = foreign?.original?.terms;
+  if (!isDeleted || !isProbe(terms)) requireTerms(version.bucket, terms);
   if (isDeleted && foreign !== undefined) refuseDeleted(key, { ...version.row, ...foreign });
-  requireTerms(version.bucket, foreign?.original?.terms);
   const attributes = mergeAttributes(version.row, { ...foreign, ...given({ tags }) });
   if (attributes.lock !== undefined) requireLockOf(version.bucket);
   checkRetentionChange(context, { key, ...version }, { to: attributes.lock?.retention, bypassGovernance });

@@ -3,7 +3,7 @@ import type { Operation } from '../../../s3db/database.ts';
 import type { Bucket, ForeignVersion } from '../../backend.ts';
 import { defaultRetentionAt } from '../../object_lock_configuration.ts';
 import { isPaired } from '../../replication_configuration.ts';
-import { meetsTerms, requireTerms } from '../paired_buckets.ts';
+import { isProbe, meetsTerms, requireTerms } from '../paired_buckets.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
@@ -84,8 +84,9 @@ export async function checkForeign(
     refuse('VersionAlreadyExists', 'The key already has a version with this ID.', details);
   }
   // A restored site concludes from `SiteSettingsDiffer` that the version wasn't deleted here, so that is checked first.
-  if (!meetsTerms(bucket, foreign.original?.terms)) await admitReplica(context, target, foreign);
-  requireTerms(bucket, foreign.original?.terms);
+  const terms = foreign.original?.terms;
+  if (isProbe(terms) && !meetsTerms(bucket, terms)) await admitReplica(context, target, foreign);
+  requireTerms(bucket, terms);
   return found;
 }
 

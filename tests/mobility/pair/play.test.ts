@@ -22,6 +22,33 @@ async function keepsAllPromises(...steps: Step[]) {
 it("doesn't take the deletion of one site's `null` version for that of the other's", () =>
   keepsAllPromises({ at, do: 'put', bucket: 'fixed' }, inWest({ at, do: 'put', bucket: 'fixed' }), ...pair));
 
+it("doesn't uncover a version under a grant that the site of its undelete lacks", () =>
+  keepsAllPromises(
+    ...pair,
+    inWest({ at, do: 'put', bucket: 'fixed', key: 'a' }),
+    { at, do: 'put', bucket: 'fixed', key: 'a' },
+    sync,
+    { at, do: 'unpair', force: true },
+    { at, do: 'exchange' },
+    inWest({ at, do: 'exchange' }),
+    { at, do: 'delete version', bucket: 'fixed', key: 'a', index: 0 },
+    inWest({ at, do: 'pair' }),
+    inWest({ at, do: 'bucket policy', bucket: 'fixed', says: { allow: ['read'], deny: ['versioning'] } }),
+  ));
+
+it("lets no right wait for the versions of another account's bucket of the same name", () =>
+  keepsAllPromises(
+    { at, do: 'create', name: 'p1', says: denies },
+    { at, do: 'make bucket', bucket: 'one', account: '1' },
+    ...pair,
+    inWest(sync),
+    { at, do: 'delete', bucket: 'one', key: 'a' },
+    inWest({ at, do: 'delete bucket', bucket: 'one' }),
+    inWest({ at, do: 'make bucket', bucket: 'one', account: '2' }),
+    inWest({ at, do: 'put', bucket: 'one', key: 'b' }),
+    { at, do: 'say', name: 'p1', says: allows },
+  ));
+
 it('plays a seed the same way each time', async () => {
   const traces: string[][] = [[], []];
   for (const trace of traces) await play(drawScript(2), (line) => trace.push(line));
