@@ -17,7 +17,7 @@ export interface PayloadLimits {
 /** A payload that is decoded while it is read. */
 interface DecodedPayload {
   /**
-   * The payload without framing, as views of the source's pieces. It can be read once. **Bytes are returned before they
+   * The payload without framing, as views of the source's pieces, which are changed if the pool has lent them. It can be read once. **Bytes are returned before they
    * are verified: don't use any of them until the stream has ended without an error.**
    */
   readonly stream: AsyncIterable<Uint8Array>;
@@ -112,13 +112,21 @@ async function* dechunk(
   onEnd: () => void,
 ): AsyncGenerator<Uint8Array> {
   for await (const piece of source) {
-    let framingBytes = piece.length;
-    for (const data of decoder.push(piece)) {
-      framingBytes -= data.length;
-      yield data;
+    if (!bufferPool.isLent(piece)) {
+      for (const data of decoder.push(piece)) yield data;
+      continue;
     }
-    // The reader returns only the payload of a lent piece.
-    if (framingBytes > 0) bufferPool.sent(piece.subarray(0, framingBytes));
+    // Closing the gaps of the framing keeps the piece one step for all its readers.
+    let filled = 0;
+    for (const { byteOffset, length } of decoder.push(piece)) {
+      const from = byteOffset - piece.byteOffset;
+      if (from > filled) piece.copyWithin(filled, from, from + length);
+      filled += length;
+    }
+    const payload = piece.subarray(0, filled);
+    // The reader returns only the payload.
+    if (filled < piece.length) bufferPool.sent(piece.subarray(filled));
+    if (filled > 0) yield payload;
   }
   decoder.finish();
   onEnd();

@@ -170,7 +170,14 @@ export function createS3App(options: S3AppOptions): S3App {
   const answerer = new Answerer(services);
   // Object keys may contain any characters, so Hono's path matching isn't used: every request takes the same route.
   const app = new Hono<S3Env>({ getPath: () => '/' });
-  app.use(beginExchange({ services, requestId: options.requestId, corsOrigins: options.corsOrigins }));
+  app.use(
+    beginExchange({
+      services,
+      requestId: options.requestId,
+      corsOrigins: options.corsOrigins,
+      transferMemory: options.transferMemory,
+    }),
+  );
   const limitInFlight = inFlightLimit({ max: services.limits.maxInFlight });
   const admin = options.minioAdmin && { api: options.minioAdmin, limitInFlight };
   const answerForMinio = minioApi({ backend: options.backend, health: options.health, answerer, admin });

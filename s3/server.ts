@@ -1,4 +1,5 @@
 import { limitCalls, limitConnections } from '../base/http/connection_limits.ts';
+import { enableDirectReads } from '../base/runtime/direct_reads.ts';
 import { answerHalfClosed, isAnswering } from '../base/runtime/socket_fields.ts';
 import { listenOn } from '../base/http/listen.ts';
 import { explainPlainHttp } from '../base/http/plain_http.ts';
@@ -107,6 +108,11 @@ const placeholder = new Request('http://localhost/');
 /** Serves the app over HTTP/1.1, with or without TLS. Resolves when the server listens. */
 export async function serveS3(options: ServeS3Options): Promise<S3Server> {
   const limits = { ...defaultServerLimits, ...options.limits };
+  if ((await enableDirectReads()) === 'failed')
+    options.logger.warn(
+      { node: process.version },
+      'large uploads take more CPU time, because reading them directly fails its self-test on this Node.js',
+    );
   const proxies = TrustedProxies.of(options.proxy, {
     timeoutMs: limits.headersTimeoutMs,
     logger: options.logger,

@@ -17,6 +17,8 @@ const modestShare = 1 / 32;
 /** Shares of what signed requests get: for all anonymous clients together, and for one of them. */
 const anonymousShare = 0.5;
 const clientShare = 0.375;
+/** Transfers may take larger steps while these and all reservations fill no more than this share. */
+const spareShare = 0.5;
 /** One transfer may wait for each of this many bytes of the limit, because its connection buffers content meanwhile. */
 const bytesPerWaiter = 512 * 1024;
 
@@ -56,6 +58,7 @@ export class TransferMemory {
   /** In the order of arrival. */
   readonly #waiting = new Map<Transfer, (release: Release) => void>();
   #refused = 0;
+  #spareBytes = 0;
 
   constructor(options: TransferMemoryOptions) {
     this.#options = options;
@@ -93,6 +96,13 @@ export class TransferMemory {
         if (reserved !== undefined) admit(reserved);
       }
     };
+  }
+
+  /** Lends memory beyond a transfer's reservation, while much is free. It keeps no other transfer out, so hold it briefly. */
+  takeSpare(bytes: number): Release | undefined {
+    if (this.#memory.used + this.#spareBytes + bytes > this.#memory.limit * spareShare) return undefined;
+    this.#spareBytes += bytes;
+    return () => void (this.#spareBytes -= bytes);
   }
 
   /**

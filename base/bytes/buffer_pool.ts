@@ -194,6 +194,11 @@ export class BufferPool {
     this.#lentBytes += memory.byteLength;
   }
 
+  /** Returns whether a chunk is all that is still in use of lent memory, so that nobody else reads it. */
+  isLent({ buffer, length }: Uint8Array): boolean {
+    return this.#unsent.get(buffer) === length;
+  }
+
   /** Notes that the last reader of a stream is done with these bytes. Does nothing unless they were lent. */
   sent(bytes: Uint8Array): void {
     const { buffer, length } = bytes;

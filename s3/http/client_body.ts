@@ -1,7 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { S3Error } from '../errors.ts';
+import type { TransferMemory } from '../transfer_memory.ts';
 import type { BodySample } from './body_sample.ts';
 import { gatherBody } from './gather_body.ts';
+import { LargeChunks, minLargeBytes } from './large_chunks.ts';
 import { type PaceLimits, PacedWait } from './pace.ts';
 
 /**
@@ -14,6 +16,8 @@ export interface ClientBody extends AsyncIterable<Uint8Array> {
   readonly receivedBytes: number;
   /** If this is set, it gets the bytes that are read. */
   sample?: BodySample;
+  /** Says, before the first read, that it is content of this size, whose reader returns each chunk to the buffer pool. */
+  expectContent?(sizeBytes: number): void;
 }
 
 /**
@@ -28,17 +32,29 @@ export class IncomingClientBody implements ClientBody {
   readonly #outgoing: ServerResponse;
   readonly #expectsContinue: boolean;
   readonly #client: PacedWait;
+  readonly #memory: TransferMemory | undefined;
+  #contentBytes = 0;
+  #large: LargeChunks | undefined;
   #started = false;
   #receivedBytes = 0;
 
   constructor(
     exchange: { readonly incoming: IncomingMessage; readonly outgoing: ServerResponse },
-    options: { readonly expectsContinue: boolean; readonly pace: PaceLimits },
+    options: {
+      readonly expectsContinue: boolean;
+      readonly pace: PaceLimits;
+      readonly memory?: TransferMemory | undefined;
+    },
   ) {
     this.#incoming = exchange.incoming;
     this.#outgoing = exchange.outgoing;
     this.#expectsContinue = options.expectsContinue;
     this.#client = new PacedWait(options.pace);
+    this.#memory = options.memory;
+  }
+
+  expectContent(sizeBytes: number): void {
+    this.#contentBytes = sizeBytes;
   }
 
   get started(): boolean {
@@ -63,12 +79,19 @@ export class IncomingClientBody implements ClientBody {
 
   #start(): void {
     this.#started = true;
-    if (!this.#incoming.complete) gatherBody(this.#incoming);
+    if (!this.#incoming.complete) this.#gather();
     for (const event of events) this.#incoming.on(event, this.#client.wake);
     if (this.#expectsContinue && !this.#outgoing.headersSent) this.#outgoing.writeContinue();
   }
 
+  #gather(): void {
+    if (this.#memory === undefined || this.#contentBytes < minLargeBytes || this.#incoming.readableDidRead)
+      gatherBody(this.#incoming);
+    else this.#large = new LargeChunks(this.#incoming, this.#memory);
+  }
+
   #stop(): void {
+    this.#large?.stop();
     this.#client.release();
     for (const event of events) if (event !== 'error') this.#incoming.off(event, this.#client.wake);
   }

@@ -9,8 +9,12 @@ const chunkBytes = 240 * 1024;
  * Joins the pieces of a request's body that arrive in one turn of the event loop into chunks, which the buffer pool lends.
  * Behind TLS, the HTTP parser pushes 16 KiB at a time. Each piece would cost the stream and all its readers a step, and
  * leave garbage.
+ * @returns the stream's new `push`, and a function that passes on the pieces at once
  */
-export function gatherBody(incoming: Readable): void {
+export function gatherBody(incoming: Readable): {
+  readonly push: (piece: Buffer | null) => boolean;
+  readonly flush: () => void;
+} {
   const push = incoming.push.bind(incoming);
   let pieces: Buffer[] = [];
   let heldBytes = 0;
@@ -23,7 +27,7 @@ export function gatherBody(incoming: Readable): void {
     heldBytes = 0;
     hasRoom = push(chunk);
   };
-  incoming.push = (piece: Buffer | null): boolean => {
+  const gather = (piece: Buffer | null): boolean => {
     if (piece === null) {
       flush();
       return push(null);
@@ -37,6 +41,8 @@ export function gatherBody(incoming: Readable): void {
     flush();
     return hasRoom;
   };
+  incoming.push = gather;
+  return { push: gather, flush };
 }
 
 function joined(pieces: readonly Buffer[], lengthBytes: number): Uint8Array {

@@ -8,11 +8,13 @@ import type { Exchange, S3Env, Services } from '../exchange.ts';
 import { IncomingClientBody, WebClientBody } from '../http/client_body.ts';
 import { RequestHeaders } from '../http/headers.ts';
 import { splitTarget } from '../http/target.ts';
+import type { TransferMemory } from '../transfer_memory.ts';
 import { observationOf } from './observation.ts';
 import { logRequest } from './request_log.ts';
 
 interface ExchangeOptions {
   readonly services: Services;
+  readonly transferMemory?: TransferMemory | undefined;
   readonly corsOrigins?: readonly string[] | undefined;
   /** Returns a new `x-amz-request-id`; default: 16 random characters. */
   readonly requestId?: (() => string) | undefined;
@@ -78,7 +80,11 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
         headers: translated?.headers ?? RequestHeaders.fromRaw(incoming.rawHeaders),
         body: new IncomingClientBody(
           { incoming, outgoing },
-          { expectsContinue: common.expectsContinue, pace: services.limits.pace },
+          {
+            expectsContinue: common.expectsContinue,
+            pace: services.limits.pace,
+            memory: options.transferMemory,
+          },
         ),
         signal: vanished.signal,
       };

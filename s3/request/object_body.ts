@@ -19,6 +19,7 @@ export function objectBody(call: Call, plainBytes?: number): IncomingBody & { re
   checkSize(plainBytes ?? sizeBytes, maxPutBytes(call));
   const md5 = contentMd5(call.headers);
   const declared = declaredChecksum(call.headers);
+  call.body.expectContent?.(sizeBytes);
   const payload = decodePayload(call.body, call.payload, { sizeBytes });
   const { stream } = payload;
   if (declared === undefined) {

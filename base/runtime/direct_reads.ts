@@ -1,0 +1,159 @@
+/**
+ * Reads a request's body from the socket into given memory. Node's HTTP parser would allocate a buffer for each 16 KiB.
+ * This uses private fields; see docs/internals/private-interfaces.md. Nothing is read this way before a self-test has passed.
+ */
+import { randomUUID } from 'node:crypto';
+import { createServer, type IncomingMessage } from 'node:http';
+import { connect, Socket } from 'node:net';
+
+interface Handle {
+  /** Adds a listener that reads into this buffer, and from then on into those that the socket's generator returns. */
+  useUserBuffer(buffer: Uint8Array): void;
+}
+
+interface Parser extends Record<number, unknown> {
+  readonly constructor: { readonly kOnBody: number };
+  readonly incoming: IncomingMessage | null;
+  readonly _consumed: boolean;
+  consume(handle: Handle): void;
+  unconsume(): void;
+  execute(bytes: Uint8Array): number | Error;
+}
+
+interface SocketInternals extends Record<symbol, unknown> {
+  readonly parser?: Parser | null;
+  readonly _handle?: Handle | null;
+}
+
+export interface BodySink {
+  /** Returns where the next bytes go. It must not be empty, and must stay valid until `onBytes` or the turn after `stop`. */
+  space(): Uint8Array;
+  /** Says that so many bytes have arrived at the beginning of `space`. They must stay valid until the current task ends. */
+  onBytes(count: number): void;
+}
+
+const [kBuffer, kCallback, kGenerator] = ['kBuffer', 'kBufferCb', 'kBufferGen'].map(
+  (name) =>
+    Object.getOwnPropertySymbols(new Socket()).find(({ description }) => description === name) ??
+    Symbol(name),
+) as [symbol, symbol, symbol];
+/** Each use leaves two small listeners on the socket's handle, which Node.js can't remove. */
+const maxUsesOfSocket = 1024;
+const uses = new WeakMap<Socket, number>();
+/** Takes what is read if somebody detaches the parser later, as node:http does before it closes a connection. */
+const nowhere = new Uint8Array(4096);
+const selfTestMs = 5000;
+
+let isEnabled = false;
+let selfTest: Promise<boolean> | undefined;
+
+/** Runs the self-test, once in each thread. Like native calls, direct reads are for Linux, and `S3D_NATIVE=off` forbids them. */
+export async function enableDirectReads(): Promise<'on' | 'off' | 'failed'> {
+  if (process.platform !== 'linux' || process.env['S3D_NATIVE'] === 'off') return 'off';
+  isEnabled = await (selfTest ??= passesSelfTest());
+  return isEnabled ? 'on' : 'failed';
+}
+
+/**
+ * Reads the rest of a body with a Content-Length. The parser still counts each byte, so it alone decides where the request
+ * ends, and ends the stream as usual. It must not be running during this call.
+ * @param leftBytes number of the body's bytes that the parser hasn't seen
+ * @returns a function that gives the socket back to the parser early, or undefined if the parser keeps it
+ */
+export function readDirectly(
+  incoming: IncomingMessage,
+  leftBytes: number,
+  sink: BodySink,
+): (() => void) | undefined {
+  return isEnabled ? divert(incoming, leftBytes, sink) : undefined;
+}
+
+function divert(incoming: IncomingMessage, leftBytes: number, sink: BodySink): (() => void) | undefined {
+  const { socket } = incoming;
+  const fields = socket as unknown as SocketInternals;
+  const { parser, _handle: handle } = fields;
+  const used = uses.get(socket) ?? 0;
+  if (parser?.incoming !== incoming || !parser._consumed || incoming.complete || socket.destroyed)
+    return undefined;
+  if (handle === undefined || handle === null || used >= maxUsesOfSocket) return undefined;
+  uses.set(socket, used + 1);
+  let isDiverted = true;
+  // No read can pass the end of the body, so the next request reaches the parser.
+  const space = (): Uint8Array | undefined => (isDiverted ? sink.space().subarray(0, leftBytes) : undefined);
+  const stop = (): void => {
+    if (!isDiverted) return;
+    isDiverted = false;
+    fields[kBuffer] = null;
+    if (socket.destroyed) return;
+    // The earlier listener still has the address of the sink's memory, and must never get bytes again.
+    handle.useUserBuffer(nowhere);
+    if (parser._consumed) parser.consume(handle);
+  };
+  fields[kGenerator] = space;
+  fields[kCallback] = (count: number, buffer: Uint8Array): void => {
+    leftBytes -= count;
+    if (leftBytes === 0) stop();
+    sink.onBytes(count);
+    if (skip(parser, buffer.subarray(0, count)) !== count || incoming.complete !== (leftBytes === 0)) {
+      stop();
+      socket.destroy(new Error('the HTTP parser disagrees on the end of a body'));
+    }
+  };
+  const first = sink.space().subarray(0, leftBytes);
+  parser.unconsume();
+  handle.useUserBuffer(first);
+  fields[kBuffer] = first;
+  return stop;
+}
+
+/** Without its callback, the parser counts the bytes of a body, but doesn't copy them. */
+function skip(parser: Parser, bytes: Uint8Array): number | Error {
+  const { kOnBody } = parser.constructor;
+  const onBody = parser[kOnBody];
+  parser[kOnBody] = null;
+  try {
+    return parser.execute(bytes);
+  } finally {
+    parser[kOnBody] = onBody;
+  }
+}
+
+/** Sends a body together with the next request, over a socket without a port or a file. */
+async function passesSelfTest(): Promise<boolean> {
+  const [path, body] = [`\0s3d-${randomUUID()}`, randomUUID().repeat(100)];
+  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const fail = (): void => resolve(false);
+  const received = Buffer.alloc(2 * body.length);
+  let filled = 0;
+  let first: IncomingMessage | undefined;
+  const sink: BodySink = {
+    space: () => received.subarray(filled, filled + 1000),
+    onBytes: (count) => void (filled += count),
+  };
+  const server = createServer((incoming) => {
+    if (first !== undefined) {
+      const isWhole = first.complete && first.readableLength === 0;
+      resolve(isWhole && incoming.url === '/next' && received.toString('latin1', 0, filled) === body);
+      return;
+    }
+    first = incoming.on('error', fail);
+    setImmediate(() => {
+      try {
+        if (divert(incoming, body.length, sink) === undefined) fail();
+        else client.write(`${body}GET /next HTTP/1.1\r\nHost: test\r\n\r\n`);
+      } catch {
+        // A field has changed, which is what this test looks for.
+        fail();
+      }
+    });
+  });
+  server.on('error', fail).listen({ path, exclusive: true });
+  const client = connect(path).on('error', fail).on('close', fail);
+  client.write(`PUT / HTTP/1.1\r\nHost: test\r\nContent-Length: ${body.length}\r\n\r\n`);
+  const timer = setTimeout(fail, selfTestMs);
+  const passed = await promise;
+  clearTimeout(timer);
+  client.destroy();
+  server.close().closeAllConnections();
+  return passed;
+}
