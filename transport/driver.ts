@@ -122,6 +122,8 @@ export interface ByteStream {
   readonly binding?: Uint8Array | undefined;
   /** Whether each received chunk has memory of its own, which the receiver may free. */
   readonly givesChunks?: boolean;
+  /** Whether it has a TCP connection to itself, so that its bytes delay no other stream. */
+  readonly isAlone?: boolean;
   /** Starts the delivery of data. Must be called once; data that arrives earlier is kept until then. */
   start(events: ByteStreamEvents): void;
   /**

@@ -45,6 +45,8 @@ export const smallWindowBytes = 512 * kib;
  * by half.
  */
 export const receiveBudgetBytes = 2 * mib;
+/** The same for a server's bulk lanes that have a TCP connection each. It only bounds memory, and lets eight bodies send whole runs. */
+export const bulkBudgetBytes = 16 * mib;
 
 /** Maximum number of bytes read from a body but not sent yet, per request. */
 export const readAheadBytes = 1 * mib;

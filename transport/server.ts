@@ -13,6 +13,7 @@ import {
   maxLanesPerPeer,
   maxUnauthenticatedLanes,
   receiveBudgetBytes,
+  bulkBudgetBytes,
   serverSilenceMs,
 } from './limits.ts';
 import { pausedMs } from './deadlines.ts';
@@ -87,6 +88,7 @@ class Server implements ReloadableServer {
   readonly #notices = new Map<string, (from: PeerId, payload: Uint8Array) => void>();
   readonly #lanes = new Set<ServerLane>();
   readonly #budget = new CreditBudget(receiveBudgetBytes);
+  readonly #bulkBudget = new CreditBudget(bulkBudgetBytes);
   readonly #lanesOf = new Map<PeerId, number>();
   /** Streams that are not authenticated yet, oldest first. */
   readonly #unauthenticated = new Map<ByteStream, StreamOrigin>();
@@ -193,7 +195,7 @@ class Server implements ReloadableServer {
     const serverLane: ServerLane = new ServerLane({
       lane,
       handlers: { calls: this.#calls, notices: this.#notices },
-      budget: this.#budget,
+      budget: lane.kind === 'bulk' && stream.isAlone === true ? this.#bulkBudget : this.#budget,
       tracer: this.#options.tracer,
       onClosed: () => this.#closed(serverLane),
       onNoticeError: (method, error) => {

@@ -1,4 +1,4 @@
-import { crc32 } from '@node-rs/crc32';
+import { crc32 } from '../base/bytes/crc32.ts';
 
 /** Encodes and decodes the format described in `FORMAT.md`. */
 
@@ -179,13 +179,13 @@ export function payloadCrc(pieces: readonly Uint8Array[]): number {
 /** Encodes the file `log.id`; see FORMAT.md. */
 export function encodeLogIdFile(id: Buffer): Buffer {
   const text = `s3d-log 1 ${id.toString('hex')}`;
-  return Buffer.from(`${text} ${crc32(text).toString(16).padStart(8, '0')}\n`, 'latin1');
+  return Buffer.from(`${text} ${crc32(Buffer.from(text)).toString(16).padStart(8, '0')}\n`, 'latin1');
 }
 
 export function decodeLogIdFile(bytes: Buffer): Buffer | undefined {
   const match = /^(s3d-log 1 ([0-9a-f]{32})) ([0-9a-f]{8})\n$/.exec(bytes.toString('latin1'));
   if (match?.[1] === undefined || match[2] === undefined || match[3] === undefined) return undefined;
-  if (crc32(match[1]) !== Number.parseInt(match[3], 16)) return undefined;
+  if (crc32(Buffer.from(match[1])) !== Number.parseInt(match[3], 16)) return undefined;
   return Buffer.from(match[2], 'hex');
 }
 

@@ -204,17 +204,19 @@ export class Log implements AppendLog {
     });
   }
 
+  /** Whether `ready` would resolve without waiting. */
+  get isReady(): boolean {
+    return this.#waitingBytes < this.#options.maxWaitingBytes && this.#readyWaiters.length === 0;
+  }
+
   /**
    * Resolves once fewer than `maxWaitingBytes` bytes wait to be written. A producer that streams data awaits this
    * before it reads and appends `lengthBytes` more. Producers are served in the order in which they asked, as many as
    * there is room for.
    */
   async ready(lengthBytes: number): Promise<void> {
-    if (this.#waitingBytes >= this.#options.maxWaitingBytes || this.#readyWaiters.length > 0) {
-      if (this.#failure === undefined) {
-        await new Promise<void>((wake) => this.#readyWaiters.push({ lengthBytes, wake }));
-      }
-    }
+    if (!this.isReady && this.#failure === undefined)
+      await new Promise<void>((wake) => this.#readyWaiters.push({ lengthBytes, wake }));
     this.#checkOpen();
   }
 

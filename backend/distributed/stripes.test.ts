@@ -1,80 +1,13 @@
-import { randomBytes } from 'node:crypto';
-
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
-import type { Pieces } from './erasure/codec.ts';
-import {
-  blockLength,
-  chooseBlockSize,
-  shardLength,
-  StripeCutter,
-  stripeBytes,
-  stripeCount,
-  stripePart,
-} from './stripes.ts';
-import type { Stripe } from './stripes.ts';
-
-function padded(block: Pieces, length: number): Buffer {
-  return Buffer.concat([...block, Buffer.alloc(length)], length);
-}
+import { chooseBlockSize, stripeBytes, stripePart } from './stripes.ts';
 
 const geometries = fc.record({
   sizeBytes: fc.integer({ min: 1, max: 2000 }),
   data: fc.integer({ min: 1, max: 6 }),
   parity: fc.constant(2),
   blockSizeBytes: fc.integer({ min: 1, max: 64 }),
-});
-
-describe('StripeCutter', () => {
-  it('cuts any chunks into the blocks of the format', async () => {
-    await fc.assert(
-      fc.property(geometries, fc.array(fc.integer({ min: 0, max: 200 })), (geometry, cuts) => {
-        const content = randomBytes(geometry.sizeBytes);
-        const cutter = new StripeCutter(geometry);
-        const stripes: Stripe[] = [];
-        let at = 0;
-        for (const cut of [...cuts, geometry.sizeBytes]) {
-          stripes.push(...cutter.push(content.subarray(at, at + cut)));
-          at = Math.min(at + cut, geometry.sizeBytes);
-        }
-        const last = cutter.finish();
-        if (last !== undefined) stripes.push(last);
-        expect(stripes.length).toBe(stripeCount(geometry));
-        stripes.forEach((stripe, i) => {
-          const start = i * stripeBytes(geometry);
-          expect(stripe.number).toBe(i);
-          expect(stripe.blockBytes).toBe(blockLength(geometry, i));
-          expect(stripe.contentBytes).toBe(Math.min(stripeBytes(geometry), geometry.sizeBytes - start));
-          const bytes = Buffer.concat(stripe.blocks.map((block) => padded(block, stripe.blockBytes)));
-          expect(bytes.subarray(0, stripe.contentBytes)).toEqual(
-            content.subarray(start, start + stripe.contentBytes),
-          );
-          expect(bytes.subarray(stripe.contentBytes).every((byte) => byte === 0)).toBe(true);
-        });
-        expect(stripes.reduce((sum, stripe) => sum + stripe.blockBytes, 0)).toBe(shardLength(geometry));
-      }),
-    );
-  });
-
-  it('takes single bytes, more than were announced, and buffers that are used again', () => {
-    const cutter = new StripeCutter({ data: 2, blockSizeBytes: 100_000, sizeBytes: 10 });
-    const reused = Buffer.alloc(1);
-    for (let i = 0; i < 199_999; i += 1) {
-      reused[0] = i & 255;
-      expect([...cutter.push(reused)]).toEqual([]);
-    }
-    const [stripe] = [...cutter.push(Buffer.of(199_999 & 255))];
-    expect(stripe!.blocks.map((block) => block.length)).toEqual([1, 1]);
-    expect(Buffer.concat(stripe!.blocks.flat()).every((byte, i) => byte === (i & 255))).toBe(true);
-    expect(cutter.finish()).toBeUndefined();
-  });
-
-  it('allocates no more than small content needs', () => {
-    const cutter = new StripeCutter({ data: 3, blockSizeBytes: 262_144, sizeBytes: 5 });
-    expect([...cutter.push(Buffer.from('abcde'))]).toEqual([]);
-    expect(cutter.finish()!.blocks[0]![0]!.buffer.byteLength).toBe(5);
-  });
 });
 
 describe('stripePart', () => {

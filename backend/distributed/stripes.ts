@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
 
-import type { Pieces } from './erasure/codec.ts';
-
 /**
  * Sizes of the stripes and blocks of one content. Stored in its locator and never changed. FORMAT.md describes the
  * layout.
@@ -98,89 +96,4 @@ export function stripePart(
   const low = one ? from - firstBlock * blockBytes : 0;
   const high = one ? to - lastBlock * blockBytes : blockBytes;
   return { stripe: at.stripe, from, to, blockBytes, firstBlock, lastBlock, low, high };
-}
-
-/** Stripe of content that is being written. */
-export interface Stripe {
-  readonly number: number;
-  /** K data blocks. Only the last blocks can be shorter than `blockBytes`; the missing bytes count as zeros. */
-  readonly blocks: readonly Pieces[];
-  readonly blockBytes: number;
-  readonly contentBytes: number;
-}
-
-/** Size of the first buffer for content of unknown size. It grows with the content. */
-const firstAllocationBytes = 64 * 1024;
-
-/**
- * Cuts content into stripes. Each chunk is copied once, because its source may reuse the memory while nodes are still
- * reading the stripe.
- */
-export class StripeCutter {
-  readonly #data: number;
-  readonly #blockSizeBytes: number;
-  /** Number of content bytes still expected, according to the announced size. */
-  #expectedBytes: number;
-  readonly #allocate: (sizeBytes: number) => Buffer;
-  #buffer: Buffer = Buffer.alloc(0);
-  #filled = 0;
-  #number = 0;
-
-  constructor(options: {
-    readonly data: number;
-    readonly blockSizeBytes: number;
-    /** Announced size of the content. It only affects how much memory is allocated. */
-    readonly sizeBytes?: number | undefined;
-    /** Returns a buffer of exactly this size that shares its memory with nothing else. */
-    readonly allocate?: (sizeBytes: number) => Buffer;
-  }) {
-    this.#allocate = options.allocate ?? ((sizeBytes) => Buffer.allocUnsafeSlow(sizeBytes));
-    this.#data = options.data;
-    this.#blockSizeBytes = options.blockSizeBytes;
-    this.#expectedBytes = options.sizeBytes ?? firstAllocationBytes;
-  }
-
-  /** Yields the stripes that the chunk completes. */
-  *push(chunk: Uint8Array): Generator<Stripe, void, undefined> {
-    const full = this.#data * this.#blockSizeBytes;
-    for (let at = 0; at < chunk.byteLength;) {
-      const count = Math.min(chunk.byteLength - at, full - this.#filled);
-      this.#reserve(this.#filled + count);
-      this.#buffer.set(chunk.subarray(at, at + count), this.#filled);
-      this.#filled += count;
-      at += count;
-      if (this.#filled === full) yield this.#take(this.#blockSizeBytes);
-    }
-  }
-
-  /** Returns the last stripe, or undefined if no bytes are left. */
-  finish(): Stripe | undefined {
-    return this.#filled === 0 ? undefined : this.#take(Math.ceil(this.#filled / this.#data));
-  }
-
-  #reserve(sizeBytes: number): void {
-    if (sizeBytes <= this.#buffer.byteLength) return;
-    const full = this.#data * this.#blockSizeBytes;
-    const wished = Math.max(
-      sizeBytes,
-      this.#filled === 0 ? this.#expectedBytes : 2 * this.#buffer.byteLength,
-    );
-    const grown = this.#allocate(Math.min(wished, full));
-    grown.set(this.#buffer.subarray(0, this.#filled));
-    this.#buffer = grown;
-  }
-
-  #take(blockBytes: number): Stripe {
-    const content = this.#buffer.subarray(0, this.#filled);
-    const blocks = Array.from({ length: this.#data }, (_, block) => {
-      const bytes = content.subarray(block * blockBytes, (block + 1) * blockBytes);
-      return bytes.byteLength === 0 ? [] : [bytes];
-    });
-    const stripe = { number: this.#number, blocks, blockBytes, contentBytes: this.#filled };
-    this.#number += 1;
-    this.#expectedBytes = Math.max(this.#expectedBytes - this.#filled, firstAllocationBytes);
-    this.#buffer = Buffer.alloc(0);
-    this.#filled = 0;
-    return stripe;
-  }
 }

@@ -1,5 +1,5 @@
 /** Encodes and verifies the blocks of a content file. FORMAT.md describes them. */
-import { crc32, crc32c } from '@node-rs/crc32';
+import { crc32, crc32c } from '../../base/bytes/crc32.ts';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { directAlignBytes } from '../../base/files/direct_io.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';

@@ -8,7 +8,18 @@ import { udpOptions, type UdpOptions } from './udp_options.ts';
 /** Buffers for neighbouring bytes of a file. */
 type Targets = readonly [Uint8Array] | readonly [Uint8Array, Uint8Array];
 
+type Signatures<Name extends string> = Record<
+  Name,
+  { readonly arguments: readonly string[]; readonly return: string }
+>;
+type Functions<Name extends string, Result> = Record<
+  Name,
+  (...args: (number | bigint | string | ArrayBufferView)[]) => Result
+>;
+
 export interface Native extends UdpOptions {
+  /** @throws if the system finds no such library, or it lacks a function */
+  openLibrary<Name extends string>(path: string, wanted: Signatures<Name>): Functions<Name, number | bigint>;
   addressOf(bytes: Uint8Array): bigint;
   /** Returns a buffer over memory that it doesn't own. */
   view(address: bigint, lengthBytes: number): ArrayBuffer;
@@ -47,13 +58,13 @@ const signatures = {
   syscall: { arguments: ['i64', 'i32', 'pointer', 'pointer', 'u64'], return: 'i32' },
 };
 
-type Libc = Record<
-  keyof typeof signatures,
-  (...args: (number | bigint | string | ArrayBufferView)[]) => number
->;
+type Libc = Functions<keyof typeof signatures, number>;
 
 interface Ffi {
-  dlopen(name: string, wanted: typeof signatures): { readonly functions: Libc };
+  dlopen<Name extends string>(
+    name: string,
+    wanted: Signatures<Name>,
+  ): { readonly functions: Functions<Name, number> };
   getRawPointer(bytes: Uint8Array): bigint;
   toArrayBuffer(address: bigint, lengthBytes: number, copies: boolean): ArrayBuffer;
 }
@@ -120,6 +131,7 @@ function callsOf(ffi: Ffi, libc: Libc): Native {
     return libc.preadv2(descriptor, vector, targets.length, BigInt(position), RWF_NOWAIT) === lengthBytes;
   };
   return {
+    openLibrary: (path, wanted) => ffi.dlopen(path, wanted).functions,
     addressOf: (bytes) => ffi.getRawPointer(bytes),
     view: (address, lengthBytes) => ffi.toArrayBuffer(address, lengthBytes, false),
     discard: (address, lengthBytes) => void libc.madvise(address, BigInt(lengthBytes), MADV_DONTNEED),

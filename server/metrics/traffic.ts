@@ -126,6 +126,7 @@ function meteredStream(stream: ByteStream, link: Link): ByteStream {
       return stream.binding;
     },
     givesChunks: stream.givesChunks === true,
+    isAlone: stream.isAlone === true,
     start: (events) =>
       stream.start({
         onData: (chunk) => {

@@ -1,3 +1,4 @@
+import { endOfTurn } from '../../base/async/end_of_turn.ts';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import type { CachedBlocks } from './cached_blocks.ts';
 import type { DamagedShards } from './damaged_shards.ts';
@@ -13,6 +14,9 @@ import {
 } from './shard_format.ts';
 import type { ShardIndex } from './shard_index.ts';
 import type { ByteRange } from '../shard_storage.ts';
+
+/** Cached blocks are read and sent in runs of up to this size. */
+const runBytes = 1536 * 1024;
 
 interface ShardReaderOptions {
   readonly log: Log;
@@ -53,6 +57,20 @@ export class ShardReader {
     let next = first;
     for (let number = first; number <= last; number += 1) {
       range.onBlock?.();
+      const count = Math.min(last + 1 - number, Math.floor(runBytes / blockSizeBytes));
+      const run =
+        ahead.length === 0 && count > 1
+          ? this.#readCachedRun(shardKey, entry, { first: number, count })
+          : undefined;
+      if (run !== undefined) {
+        const start = number * blockSizeBytes;
+        yield bufferPool.lend(run.subarray(Math.max(0, range.offset - start), end - start));
+        next += count;
+        number = next - 1;
+        // Other requests get their turn.
+        if (number < last) await endOfTurn();
+        continue;
+      }
       for (; next <= last && next <= number + this.#options.readAheadBlocks; next += 1) {
         const block = this.#readBlock(shardKey, entry, next);
         // If the reader stops early, nobody awaits this promise; prevent an unhandled rejection.
@@ -64,6 +82,28 @@ export class ShardReader {
       const start = number * blockSizeBytes;
       yield bufferPool.lend(block.subarray(Math.max(0, range.offset - start), end - start));
     }
+  }
+
+  /** Reads and checks neighbouring blocks into one buffer, if the page cache has them all. */
+  #readCachedRun(
+    shardKey: Uint8Array,
+    entry: LiveEntry,
+    { first, count }: { readonly first: number; readonly count: number },
+  ): Uint8Array | undefined {
+    const { cachedBlocks, index, checkOpen } = this.#options;
+    const { sizeBytes, blockSizeBytes } = entry;
+    const shard = { ...decodeShardKey(shardKey), sizeBytes, blockSizeBytes };
+    checkOpen();
+    if (cachedBlocks?.knows(shard, first) !== true || !index.isKnownAsLive(shardKey, entry.putId))
+      return undefined;
+    const run = bufferPool.take(Math.min(count * blockSizeBytes, sizeBytes - first * blockSizeBytes));
+    for (let i = 0; i < count; i += 1) {
+      const target = run.subarray(i * blockSizeBytes, (i + 1) * blockSizeBytes);
+      if (cachedBlocks.read(shard, { number: first + i, target })) continue;
+      bufferPool.give(run.buffer);
+      return undefined;
+    }
+    return run;
   }
 
   async #readBlock(shardKey: Uint8Array, entry: LiveEntry, number: number): Promise<Uint8Array> {

@@ -1,5 +1,5 @@
-import { crc32 } from '@node-rs/crc32';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
+import { crc32 } from '../../base/bytes/crc32.ts';
 import { CRC32, CrcCombiner } from '../../base/bytes/crc_combine.ts';
 import type { LogRecord } from '../../wal/append_log.ts';
 import type { Log } from '../../wal/log.ts';
@@ -42,8 +42,9 @@ export async function writeBody(
 ): Promise<WrittenBody> {
   const { shardKey, putId, blockSizeBytes } = put;
   const blocks: BlockPlace[] = [];
-  const underway: { readonly lengthBytes: number; readonly done: Promise<void> }[] = [];
   let underwayBytes = 0;
+  let failure: { readonly cause: unknown } | undefined;
+  let wake: (() => void) | undefined;
   let number = 0;
   let pieces: Uint8Array[] = [];
   let piecesBytes = 0;
@@ -68,12 +69,30 @@ export async function writeBody(
     payloadCrc = 0;
     return record;
   };
-  const oldestDone = async (): Promise<void> => {
-    const oldest = underway.shift();
-    if (oldest === undefined) return;
-    underwayBytes -= oldest.lengthBytes;
-    await oldest.done;
+  const appendBlock = (): void => {
+    const [place, record] = [number, nextRecord()];
+    const settle = (): void => {
+      underwayBytes -= blockSizeBytes;
+      wake?.();
+    };
+    underwayBytes += blockSizeBytes;
+    log.append([record]).then(
+      ([position]) => {
+        releaseBlock(record);
+        if (position !== undefined) blocks[place] = { segment: position.segment, offset: position.offset };
+        settle();
+      },
+      (cause: unknown) => {
+        failure ??= { cause };
+        settle();
+      },
+    );
   };
+  const untilUnderway = (mostBytes: number): Promise<void> =>
+    new Promise((resolve) => {
+      wake = () => underwayBytes <= mostBytes && resolve();
+      wake();
+    });
 
   try {
     for await (const chunk of put.body) {
@@ -81,19 +100,11 @@ export async function writeBody(
       let rest = chunk;
       while (rest.length > 0) {
         if (piecesBytes === blockSizeBytes) {
-          await log.ready(blockSizeBytes);
-          const place = number;
-          const record = nextRecord();
-          const done = log.append([record]).then(([position]) => {
-            releaseBlock(record);
-            if (position !== undefined)
-              blocks[place] = { segment: position.segment, offset: position.offset };
-          });
-          // The promise is awaited below. Until then, this prevents an unhandled rejection.
-          done.catch(() => undefined);
-          underway.push({ lengthBytes: blockSizeBytes, done });
-          underwayBytes += blockSizeBytes;
-          while (underwayBytes > put.maxUnsyncedBytes) await oldestDone();
+          // Unless the log is busy, the blocks of a chunk are appended without a pause, and share a write and a sync.
+          if (!log.isReady) await log.ready(blockSizeBytes);
+          appendBlock();
+          if (underwayBytes > put.maxUnsyncedBytes) await untilUnderway(put.maxUnsyncedBytes);
+          if (failure !== undefined) throw failure.cause;
         }
         const taken = rest.subarray(0, blockSizeBytes - piecesBytes);
         pieces.push(taken);
@@ -102,12 +113,11 @@ export async function writeBody(
         rest = rest.subarray(taken.length);
       }
     }
-    while (underway.length > 0) await oldestDone();
-  } catch (error) {
-    // Wait for all appends before the put ends, because they use the caller's memory.
-    await Promise.allSettled(underway.map(({ done }) => done));
-    throw error;
+  } finally {
+    // Also a put that fails waits for its appends, because they use the caller's memory.
+    if (underwayBytes > 0) await untilUnderway(0);
   }
+  if (failure !== undefined) throw failure.cause;
   const last = piecesBytes > 0 ? nextRecord() : undefined;
   return { sizeBytes, checksum, blocks, last };
 }

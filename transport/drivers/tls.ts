@@ -131,6 +131,7 @@ class TlsConnection implements Connection {
 
 /** Joins the chunks of one turn of the event loop, and cuts large ones into slices. */
 class TlsByteStream extends DuplexByteStream {
+  readonly isAlone = true;
   readonly socket: TLSSocket;
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;

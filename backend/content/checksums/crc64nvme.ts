@@ -1,4 +1,5 @@
 import { readProgramFile } from '../../../base/program_files.ts';
+import { isal, minIsalBytes } from '../../../base/runtime/isal.ts';
 import { webAssembly } from '../../../base/bytes/webassembly.ts';
 
 /** Exports of the modules that are built from `assembly/crc64nvme.ts`. */
@@ -41,6 +42,7 @@ export class Crc64Nvme {
 
   /** Continues a checksum with `data`. `previous` is the checksum of the data before it, or 0n at the start. */
   update(previous: bigint, data: Uint8Array): bigint {
+    if (isal?.crc64nvme !== undefined && data.length >= minIsalBytes) return isal.crc64nvme(data, previous);
     let register = previous ^ ALL_ONES;
     for (let at = 0; at < data.length; at += WINDOW_BYTES) {
       const piece = data.subarray(at, at + WINDOW_BYTES);

@@ -10,7 +10,7 @@ import { CrateCodec } from './crate_codec.ts';
 import { invert, multiply, power } from './galois.ts';
 import { encodingMatrix, inverse, pickRows, product } from './matrix.ts';
 
-const factory = await CodecFactory.open();
+const factory = await CodecFactory.open(undefined, { isal: undefined });
 
 const lengths = [1, 2, 3, 15, 16, 17, 31, 32, 33, 63, 64, 65, 100, 255, 1000, 1024, 4097];
 

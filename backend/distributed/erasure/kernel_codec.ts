@@ -1,4 +1,5 @@
 import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
+import { minIsalBytes, type Isal } from '../../../base/runtime/isal.ts';
 import { makeRoom } from '../../../base/make_room.ts';
 import assert from 'node:assert/strict';
 
@@ -33,6 +34,12 @@ type Dot = (
   length: number,
 ) => void;
 
+/** The multiplication tables of a matrix, for the WebAssembly kernel and for ISA-L. */
+interface Tables {
+  readonly nibbles: Uint8Array;
+  readonly ofIsal: Uint8Array | undefined;
+}
+
 /** The kernel, compiled for a memory of its own and for the shared memory of the pool. */
 export interface KernelModules {
   readonly own: CompiledModule;
@@ -41,14 +48,15 @@ export interface KernelModules {
 
 /**
  * Codec based on the WebAssembly SIMD kernel. A stripe in the pool's shared memory is encoded in place. Other blocks are
- * copied in slices into a memory of fixed size, and the results are copied out.
+ * copied in slices into a memory of fixed size, and the results are copied out. If ISA-L is present, it does all but short
+ * blocks and padding, wherever they lie.
  */
 export class KernelCodec implements Codec {
   readonly data: number;
   readonly parity: number;
   readonly #matrix: Matrix;
-  readonly #encodeTables: Uint8Array;
-  readonly #patterns = new Map<string, Uint8Array>();
+  readonly #encodeTables: Tables;
+  readonly #patterns = new Map<string, Tables>();
   readonly #memory: Uint8Array;
   readonly #dot: Dot;
   /** The kernel over the shared memory, and the tables for encoding in a buffer of the pool. */
@@ -61,16 +69,25 @@ export class KernelCodec implements Codec {
   #loaded: Uint8Array | undefined;
 
   readonly #allocate: Allocate;
+  readonly #isal: Isal | undefined;
 
-  constructor(shape: CodeShape, runtime: { readonly modules: KernelModules; readonly allocate: Allocate }) {
+  constructor(
+    shape: CodeShape,
+    runtime: {
+      readonly modules: KernelModules;
+      readonly allocate: Allocate;
+      readonly isal: Isal | undefined;
+    },
+  ) {
     const { modules } = runtime;
     this.#allocate = runtime.allocate;
+    this.#isal = runtime.isal;
     this.data = shape.data;
     this.parity = shape.parity;
     const total = shape.data + shape.parity;
     this.#matrix = encodingMatrix(shape.data, shape.parity);
     const parityRows = Array.from({ length: shape.parity }, (_, row) => shape.data + row);
-    this.#encodeTables = nibbleTables(pickRows(this.#matrix, parityRows));
+    this.#encodeTables = this.#tablesOf(pickRows(this.#matrix, parityRows));
     this.#sliceBytes = Math.floor(workingSetBytes / total / stepBytes) * stepBytes;
     this.#strideBytes = this.#sliceBytes + skewBytes;
     this.#inputAt = Math.ceil((shape.data * Math.max(shape.parity, 1) * bytesPerTable) / 64) * 64;
@@ -80,12 +97,12 @@ export class KernelCodec implements Codec {
     this.#memory = new Uint8Array(memory.buffer);
     const instance = new webAssembly.Instance(modules.own, { env: { memory } });
     this.#dot = instance.exports['dot'] as Dot;
-    const tables = bufferPool.takeShared(this.#encodeTables.length);
+    const tables = bufferPool.takeShared(this.#encodeTables.nibbles.length);
     if (tables === undefined) return;
     const { exports } = new webAssembly.Instance(modules.shared, {
       env: { memory: bufferPool.sharedMemory },
     });
-    tables.set(this.#encodeTables);
+    tables.set(this.#encodeTables.nibbles);
     this.#inPlace = { dot: exports['dot'] as Dot, tables };
   }
 
@@ -93,7 +110,7 @@ export class KernelCodec implements Codec {
     assert.equal(data.length, this.data, 'the number of data blocks');
     if (this.parity === 0) return [];
     const result = this.#allocate(this.parity * lengthBytes);
-    const doneBytes = this.#encodeInPlace(data, result);
+    const doneBytes = this.#isal === undefined ? this.#encodeInPlace(data, result) : 0;
     return this.#run(data, {
       tables: this.#encodeTables,
       outputs: this.parity,
@@ -154,22 +171,47 @@ export class KernelCodec implements Codec {
   }
 
   /** Returns the multiplication tables with which the kernel computes the blocks `wanted` from the blocks `indexes`. */
-  #reconstructTables(indexes: readonly number[], wanted: readonly number[]): Uint8Array {
+  #reconstructTables(indexes: readonly number[], wanted: readonly number[]): Tables {
     const key = `${indexes.join()}>${wanted.join()}`;
     let tables = this.#patterns.get(key);
     if (tables === undefined) {
       const decoding = inverse(pickRows(this.#matrix, indexes));
-      tables = nibbleTables(product(pickRows(this.#matrix, wanted), decoding));
+      tables = this.#tablesOf(product(pickRows(this.#matrix, wanted), decoding));
       makeRoom(this.#patterns, maxCachedPatterns);
       this.#patterns.set(key, tables);
     }
     return tables;
   }
 
+  #tablesOf(matrix: Matrix): Tables {
+    return {
+      nibbles: nibbleTables(matrix),
+      ofIsal: matrix.rows === 0 ? undefined : this.#isal?.tablesOf(matrix),
+    };
+  }
+
+  /** Computes the outputs up to the end of the shortest input. Returns the number of bytes of each that are done. */
+  #runIsal(inputs: readonly Pieces[], { ofIsal }: Tables, outputs: readonly Uint8Array[]): number {
+    if (this.#isal === undefined || ofIsal === undefined || (outputs[0]?.length ?? 0) < minIsalBytes)
+      return 0;
+    const cursors = inputs.map((input) => new PiecesCursor(input));
+    for (let done = 0; ;) {
+      const count = Math.min(this.#sliceBytes, ...cursors.map((cursor) => cursor.bytesInPiece()));
+      if (count === 0) return done;
+      const slices = outputs.map((output) => output.subarray(done, done + count));
+      this.#isal.multiply(
+        ofIsal,
+        cursors.map((cursor) => cursor.take(count)),
+        slices,
+      );
+      done += count;
+    }
+  }
+
   #run(
     inputs: readonly Pieces[],
     job: {
-      readonly tables: Uint8Array;
+      readonly tables: Tables;
       readonly outputs: number;
       readonly lengthBytes: number;
       /** One buffer for all outputs, because they are written, sent and released together. */
@@ -178,14 +220,18 @@ export class KernelCodec implements Codec {
       readonly doneBytes?: number;
     },
   ): Uint8Array[] {
-    const { tables, outputs, lengthBytes, result, doneBytes = 0 } = job;
+    const { tables, outputs, lengthBytes, result } = job;
     for (const input of inputs) {
       assert(piecesLength(input) <= lengthBytes, 'a block is longer than the block length of its stripe');
     }
+    const blocks = Array.from({ length: outputs }, (_, j) =>
+      result.subarray(j * lengthBytes, (j + 1) * lengthBytes),
+    );
+    const doneBytes = Math.max(job.doneBytes ?? 0, this.#runIsal(inputs, tables, blocks));
     const memory = this.#memory;
-    if (this.#loaded !== tables) {
-      memory.set(tables, 0);
-      this.#loaded = tables;
+    if (this.#loaded !== tables.nibbles) {
+      memory.set(tables.nibbles, 0);
+      this.#loaded = tables.nibbles;
     }
     const cursors = inputs.map(
       (input) => new PiecesCursor(slicePieces(input, { from: doneBytes, to: lengthBytes })),
@@ -206,7 +252,7 @@ export class KernelCodec implements Codec {
         at += stride;
       }
     }
-    return Array.from({ length: outputs }, (_, j) => result.subarray(j * lengthBytes, (j + 1) * lengthBytes));
+    return blocks;
   }
 }
 

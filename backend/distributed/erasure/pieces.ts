@@ -36,6 +36,22 @@ export class PiecesCursor {
     this.#pieces = pieces;
   }
 
+  /** Returns how many of the next bytes lie in one piece: 0 only at the end of the block. */
+  bytesInPiece(): number {
+    while (this.#pieces[this.#piece]?.byteLength === this.#offset) {
+      this.#piece += 1;
+      this.#offset = 0;
+    }
+    return (this.#pieces[this.#piece]?.byteLength ?? 0) - this.#offset;
+  }
+
+  /** Returns a view of the next bytes, at most `bytesInPiece`. */
+  take(count: number): Uint8Array {
+    const piece = this.#pieces[this.#piece];
+    assert(piece !== undefined, 'the block has no more bytes');
+    return piece.subarray(this.#offset, (this.#offset += count));
+  }
+
   /** Fills `target` with the next bytes. */
   copyTo(target: Uint8Array): void {
     let done = 0;

@@ -7,10 +7,10 @@ import type { ShardNode } from '../ports.ts';
 import { shardLength, stripeBytes, stripePart } from '../stripes.ts';
 
 /**
- * Small blocks of a stripe are joined into a chunk of up to this size: 256 KiB of content and its padding. Larger chunks
- * would leave the processor's cache before they are sent.
+ * The blocks of a stripe are joined into a chunk of up to this size: 768 KiB of content and its padding. A download has
+ * reserved memory for that and its ciphertext, and larger chunks would leave the processor's cache before they are sent.
  */
-const joinedBytes = 257 * 1024;
+const joinedBytes = 769 * 1024;
 /** After so many bytes, a read lets other requests have their turn. */
 const turnBytes = 1024 * 1024;
 

@@ -11,14 +11,11 @@ import { ShardPut } from './shard_put.ts';
 import type { SlowNodes } from '../slow_nodes.ts';
 import type { WriteMemory } from './write_memory.ts';
 import { WriteTargets, type WriteCandidates } from './write_targets.ts';
-import type { Stripe } from '../stripes.ts';
+import type { Run } from './run_cutter.ts';
 
-/**
- * Maximum number of stripes that are queued for a node before the writer waits for it. For big stripes, the maximum is
- * one.
- */
-const maxQueuedStripes = 2;
-const bigStripeBytes = 2 * 1024 * 1024;
+/** Maximum number of runs that are queued for a node before the writer waits for it. For big runs, the maximum is one. */
+const maxQueuedRuns = 2;
+const bigRunBytes = 2 * 1024 * 1024;
 /**
  * Content up to this size is kept in memory until it is durable, so that it can be sent again to a replacement node.
  */
@@ -76,7 +73,7 @@ export class ContentWriter {
   readonly #slots: Slot[];
   readonly #targets: WriteTargets;
   readonly #attempts: ShardPut[] = [];
-  /** Blocks that can be sent again, by stripe and shard index. Undefined once the content is too big. */
+  /** Blocks that can be sent again, by run and shard index. Undefined once the content is too big. */
   #replay: Pieces[][] | undefined = [];
   #contentBytes = 0;
   #blockSizeBytes = 0;
@@ -124,31 +121,31 @@ export class ContentWriter {
   }
 
   /**
-   * Encodes a stripe and sends it. Resolves when the next stripe can be queued.
+   * Encodes a run and sends it. Resolves when the next run can be queued.
    * @throws UnavailableError
    */
-  async push(stripe: Stripe): Promise<void> {
+  async push(run: Run): Promise<void> {
     this.#check();
-    const parity = this.#options.codec.encode(stripe.blocks, stripe.blockBytes);
-    const blocks: Pieces[] = stripe.blocks.map((block) => padBlock(block, stripe.blockBytes));
+    const parity = this.#options.codec.encode(run.rows, run.rowBytes);
+    const blocks: Pieces[] = run.rows.map((row) => padBlock(row, run.rowBytes));
     for (const block of parity) blocks.push([block]);
     if (this.#blockSizeBytes === 0) {
-      this.#blockSizeBytes = stripe.blockBytes;
+      this.#blockSizeBytes = run.blockBytes;
       for (const slot of this.#slots) {
         const node = this.#targets.first[slot.index];
         if (node !== undefined) slot.put = this.#attempt(slot.index, node);
       }
       this.#poll();
     }
-    this.#pushedBytes += stripe.blockBytes * this.#total;
-    this.#retain(blocks, stripe.contentBytes);
-    // The first node must not free the stripe before the last one has it.
+    this.#pushedBytes += run.rowBytes * this.#total;
+    this.#retain(blocks, run.contentBytes);
+    // The first node must not free the run before the last one has it.
     this.#options.pool.addReader(pooledOf(blocks));
     for (const slot of this.#slots) this.#send(slot, blocks);
     this.#release(blocks);
     this.#account();
     const isTight = this.#options.memory.isTight;
-    const room = isTight || stripe.contentBytes >= bigStripeBytes ? 1 : maxQueuedStripes;
+    const room = isTight || run.contentBytes >= bigRunBytes ? 1 : maxQueuedRuns;
     await this.#untilAll((slot) => (slot.put?.backlog ?? 0) < room);
   }
 
@@ -228,7 +225,7 @@ export class ContentWriter {
     for (const piece of pooledOf(blocks)) this.#options.pool.sent(piece);
   }
 
-  /** Queues a shard's block of a stripe. The stripe's memory returns to the pool when all its readers are done. */
+  /** Queues a shard's blocks of a run. The run's memory returns to the pool when all its readers are done. */
   #send({ put, index }: Slot, blocks: readonly Pieces[]): void {
     if (put?.phase !== 'running') return;
     const block = blocks[index] ?? [];
@@ -241,8 +238,7 @@ export class ContentWriter {
   #account(): void {
     if (this.#failure !== undefined) return;
     const isKept = this.#replay !== undefined;
-    const backlog = Math.max(...this.#slots.map((slot) => slot.put?.backlog ?? 0));
-    const queuedBytes = backlog * this.#blockSizeBytes * this.#total;
+    const queuedBytes = Math.max(...this.#slots.map((slot) => slot.put?.queuedBytes ?? 0)) * this.#total;
     this.#useMemory(isKept ? this.#pushedBytes : Math.min(queuedBytes, this.#pushedBytes));
   }
 

@@ -69,6 +69,11 @@ export class ShardPut {
     return this.#queue.length;
   }
 
+  /** Size of those blocks. */
+  get queuedBytes(): number {
+    return this.#queue.reduce((sum, { pieces }) => sum + piecesLength(pieces), 0);
+  }
+
   /** Resolves when the call has ended. The value tells whether the node may have the shard. */
   get settled(): Promise<boolean> {
     return this.#settled;

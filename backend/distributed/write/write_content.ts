@@ -8,10 +8,12 @@ import type { Codec } from '../erasure/codec.ts';
 import type { ContentLayout } from '../locator.ts';
 import type { Timing } from '../ports.ts';
 import type { SlowNodes } from '../slow_nodes.ts';
-import { chooseBlockSize, StripeCutter, type Stripe } from '../stripes.ts';
+import { chooseBlockSize } from '../stripes.ts';
 import { abortReason, Interruptible, withDeadline } from '../waiting.ts';
 import type { BufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { ContentWriter } from './content_writer.ts';
+import { RunCutter, type Run } from './run_cutter.ts';
+import { RunLengths } from './run_lengths.ts';
 import type { WriteMemory } from './write_memory.ts';
 import type { WriteCandidates } from './write_targets.ts';
 
@@ -86,14 +88,14 @@ export async function writeContent(
   let sizeBytes = 0;
   let blockSizeBytes = 0;
   try {
-    for await (const stripe of cutIntoStripes(body, { ...options, interruptible })) {
+    for await (const run of cutIntoRuns(body, { ...options, interruptible })) {
       if (upload === undefined) {
         // Acquire the epoch only now, because empty content needs none.
         upload = await beginUpload(options, interruptible);
-        blockSizeBytes = stripe.blockBytes;
+        blockSizeBytes = run.blockBytes;
       }
-      sizeBytes += stripe.contentBytes;
-      await interruptible.wait(upload.writer.push(stripe));
+      sizeBytes += run.contentBytes;
+      await interruptible.wait(upload.writer.push(run));
     }
     const stored = upload && (await interruptible.wait(upload.writer.finish()));
     // Only shards on replaced nodes are left to delete. The write doesn't wait for that.
@@ -116,23 +118,25 @@ export async function writeContent(
   }
 }
 
-async function* cutIntoStripes(
+async function* cutIntoRuns(
   body: AsyncIterable<Uint8Array>,
-  options: Pick<ContentWriteOptions, 'codec' | 'sizeBytes' | 'stripeBytes' | 'avoidsBigBlocks' | 'pool'> & {
-    readonly interruptible: Interruptible;
-  },
-): AsyncGenerator<Stripe, void, undefined> {
-  const { sizeBytes, pool, interruptible } = options;
+  options: ContentWriteOptions & { readonly interruptible: Interruptible },
+): AsyncGenerator<Run, void, undefined> {
+  const { sizeBytes, pool, memory, clock, interruptible } = options;
   const { data } = options.codec;
-  const cutter = new StripeCutter({
+  const blockSizeBytes = chooseBlockSize(
     data,
-    blockSizeBytes: chooseBlockSize(
-      data,
-      options.avoidsBigBlocks === true ? undefined : sizeBytes,
-      options.stripeBytes,
-    ),
+    options.avoidsBigBlocks === true ? undefined : sizeBytes,
+    options.stripeBytes,
+  );
+  const lengths = new RunLengths({ data, blockSizeBytes, memory, clock });
+  const cutter = new RunCutter({
+    data,
+    blockSizeBytes,
     sizeBytes,
     allocate: (bytes) => pool.take(bytes),
+    free: ({ buffer }) => pool.give(buffer),
+    stripesOfRun: lengths.next,
   });
   const iterator = body[Symbol.asyncIterator]();
   let ended = false;
@@ -140,13 +144,16 @@ async function* cutIntoStripes(
     for (;;) {
       const result = await interruptible.wait(iterator.next());
       if (result.done === true) break;
-      // `yield*` would cost several promises for each chunk, although few complete a stripe.
-      for (const stripe of cutter.push(result.value)) yield stripe;
+      for (const run of cutter.push(result.value)) {
+        // From here on, the writer counts the run's memory.
+        lengths.release();
+        yield run;
+      }
     }
     ended = true;
-    const last = cutter.finish();
-    if (last !== undefined) yield last;
+    for (const run of cutter.finish()) yield run;
   } finally {
+    lengths.release();
     // Tell the source that nobody reads any further. Don't wait for it, since it may hang, and ignore its result.
     if (!ended) iterator.return?.().then(ignore, ignore);
   }

@@ -26,6 +26,11 @@ export class WriteMemory {
     return this.#usedBytes > this.#limitBytes / 2;
   }
 
+  /** Content that a write may collect for one step. With its parity and those of others, memory is then still not tight. */
+  get spareBytes(): number {
+    return Math.max(0, this.#limitBytes / 2 - this.#usedBytes) / 4;
+  }
+
   /** Records that a write uses more memory, or less if `bytes` is negative. */
   use(bytes: number): void {
     this.#usedBytes += bytes;
