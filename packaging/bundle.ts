@@ -20,6 +20,7 @@ const entryPoints = {
   storage_thread: 'server/storage_thread.ts',
   minio_thread: 'server/minio_thread.ts',
   program: 'base/level/threads/program.ts',
+  md5_thread: 'backend/content/checksums/md5_thread.ts',
   peek_thread: 'backend/minio_disks/peek_thread.ts',
 };
 

@@ -355,7 +355,7 @@ async function openContext(
       ),
       compression: options.compression ?? { algorithm: 'none' },
     },
-    checksums: await Checksums.load(),
+    checksums: await Checksums.load(options.logger),
     contents: new ContentRowCache(
       options.cache?.locationBytes ?? cacheDefaults.locationBytes,
       options.cache?.locationTtlMs,

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { crc32, crc32c } from '@node-rs/crc32';
+import { crc32, crc32c } from '../../../base/bytes/crc32.ts';
 import type { ChecksumAlgorithm, ChecksumType } from '../../backend.ts';
 import {
   CrcCombiner,
@@ -8,7 +8,9 @@ import {
   CRC64NVME,
   type CrcPolynomial,
 } from '../../../base/bytes/crc_combine.ts';
+import type { Logger } from '../../../base/logger.ts';
 import { Crc64Nvme } from './crc64nvme.ts';
+import { Md5Thread, type Md5Beside } from './md5_beside.ts';
 import { Md5Pool, type Md5 } from './md5_pool.ts';
 import { loadXxHashers, RunningXxHash, type XxHashers } from './xxhash.ts';
 
@@ -42,16 +44,29 @@ const POLYNOMIALS: Readonly<Partial<Record<ChecksumAlgorithm, CrcPolynomial>>> =
 export class Checksums {
   readonly #crc64: Crc64Nvme;
   readonly #md5: Md5Pool;
+  readonly #md5Thread: Md5Thread;
   readonly #xxHashers: XxHashers;
 
-  private constructor(crc64: Crc64Nvme, md5: Md5Pool, xxHashers: XxHashers) {
-    this.#crc64 = crc64;
-    this.#md5 = md5;
-    this.#xxHashers = xxHashers;
+  private constructor(
+    kernels: { crc64: Crc64Nvme; md5: Md5Pool; xxHashers: XxHashers },
+    logger: Logger | undefined,
+  ) {
+    this.#crc64 = kernels.crc64;
+    this.#md5 = kernels.md5;
+    this.#md5Thread = new Md5Thread(logger);
+    this.#xxHashers = kernels.xxHashers;
   }
 
-  static async load(): Promise<Checksums> {
-    return new Checksums(await Crc64Nvme.load(), await Md5Pool.load(), await loadXxHashers());
+  static async load(logger?: Logger): Promise<Checksums> {
+    return new Checksums(
+      { crc64: await Crc64Nvme.load(), md5: await Md5Pool.load(), xxHashers: await loadXxHashers() },
+      logger,
+    );
+  }
+
+  /** Begins an MD5 on another core, if one is free. That pays only for large chunks in the pool's shared memory. */
+  createMd5Beside(sizeBytes: number): Promise<Md5Beside | undefined> {
+    return this.#md5Thread.open(sizeBytes);
   }
 
   /** Begins an MD5. End it with `digest` or `close`, because the memory for fast ones is limited. */

@@ -17,6 +17,8 @@ export interface Md5 {
   close(): void;
 }
 
+/** A slice stays in the processor's cache for all its hashes, and fits into a lane of the MD5 beside the one before. */
+export const sliceBytes = 64 * 1024;
 /** Number of streams that are hashed together. Each may hold 128 KiB, so this bounds the memory to 4 MiB. */
 const maxStreams = 32;
 

@@ -2,9 +2,10 @@ import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { given } from '../../../base/given.ts';
 import { createHmac } from 'node:crypto';
 import type { Checksum, ChecksumAlgorithm, IncomingBody } from '../../backend.ts';
-import { CHECKSUM_BYTES, type Checksummer } from '../../content/checksums/checksums.ts';
-import type { Md5 } from '../../content/checksums/md5_pool.ts';
-import type { DataStore, WrittenContent } from '../../data_store.ts';
+import { CHECKSUM_BYTES, type Checksummer, type Checksums } from '../../content/checksums/checksums.ts';
+import type { Md5Beside } from '../../content/checksums/md5_beside.ts';
+import { sliceBytes, type Md5 } from '../../content/checksums/md5_pool.ts';
+import type { DataStore } from '../../data_store.ts';
 import type { VaultWritten, WrapUnder } from '../../content/frames/vault.ts';
 import type { SseRow } from '../../content/encryption/sse_row.ts';
 import type { Protection } from './protection.ts';
@@ -12,8 +13,8 @@ import { refuse, type EngineContext } from '../context.ts';
 import { maxWriteBytes } from '../../write_limits.ts';
 
 const md5Bytes = 16;
-/** A slice stays in the processor's cache for all its hashes, and fits into a lane of the MD5 beside the one before. */
-const sliceBytes = 64 * 1024;
+/** A body that begins with such a chunk is large, and its client is quick. */
+const largeChunkBytes = 480 * 1024;
 
 /** Content that is durable but not yet referenced by metadata. */
 export interface IngestedContent {
@@ -91,24 +92,22 @@ export async function storeVerified(
   checkSize(body.sizeBytes ?? 0, maxBytes);
   const algorithms = new Set(request.algorithms);
   if (body.checksum !== undefined) algorithms.add(body.checksum.algorithm);
-  const md5 = checksums.createMd5();
-  const check = new BodyCheck(body, {
-    md5,
-    summers: [...algorithms].map((algorithm) => checksums.create(algorithm)),
-  });
-  let written: WrittenContent;
+  const check = new BodyCheck(body, { checksums, algorithms });
   try {
-    written = await write(contentId, check.pass(maxBytes), {
+    const written = await write(contentId, check.pass(maxBytes), {
       ...given({ sizeBytes: body.sizeBytes, storageClass: request.storageClass, signal: request.signal }),
     });
+    const content = check.verified;
+    if (content === undefined || written.sizeBytes !== content.sizeBytes) {
+      throw new Error(
+        `the data store stored ${written.sizeBytes} bytes but did not read the body to its end`,
+      );
+    }
+    check.hurry();
+    return { contentId, written, ...content, md5: await content.md5 };
   } finally {
-    md5.close();
+    check.close();
   }
-  const content = check.verified;
-  if (content === undefined || written.sizeBytes !== content.sizeBytes) {
-    throw new Error(`the data store stored ${written.sizeBytes} bytes but did not read the body to its end`);
-  }
-  return { contentId, written, ...content };
 }
 
 /**
@@ -130,60 +129,95 @@ export async function discard(
   }
 }
 
-type VerifiedContent = Pick<IngestedContent, 'sizeBytes' | 'md5' | 'checksums'>;
+interface VerifiedContent extends Pick<IngestedContent, 'sizeBytes' | 'checksums'> {
+  /** Unless the client has sent an MD5, the data store needn't wait for it. */
+  readonly md5: Uint8Array | Promise<Uint8Array>;
+}
 
 class BodyCheck {
   verified: VerifiedContent | undefined;
   readonly #body: IncomingBody;
-  readonly #md5: Md5;
+  readonly #checksums: Checksums;
   readonly #summers: readonly Checksummer[];
+  /** The first chunk decides which of the two computes the MD5. */
+  #md5: Md5 | undefined;
+  #beside: Md5Beside | undefined;
+  #isClosed = false;
 
-  constructor(body: IncomingBody, hashes: { readonly md5: Md5; readonly summers: readonly Checksummer[] }) {
+  constructor(
+    body: IncomingBody,
+    {
+      checksums,
+      algorithms,
+    }: { readonly checksums: Checksums; readonly algorithms: ReadonlySet<ChecksumAlgorithm> },
+  ) {
     this.#body = body;
-    this.#md5 = hashes.md5;
-    this.#summers = hashes.summers;
+    this.#checksums = checksums;
+    this.#summers = [...algorithms].map((algorithm) => checksums.create(algorithm));
   }
 
   async *pass(maxBytes: number): AsyncGenerator<Uint8Array> {
-    const announcedBytes = this.#body.sizeBytes;
+    const { sizeBytes: announcedBytes, stream, contentMd5 } = this.#body;
     let sizeBytes = 0;
-    for await (const piece of this.#body.stream) {
+    for await (const piece of stream) {
       if (piece.length === 0) continue;
+      if (sizeBytes === 0 && piece.length >= largeChunkBytes && bufferPool.isLent(piece)) {
+        this.#beside = await this.#checksums.createMd5Beside(announcedBytes ?? 0);
+        if (this.#isClosed) this.close();
+      }
       sizeBytes += piece.length;
       checkSize(sizeBytes, maxBytes);
       if (announcedBytes !== undefined && sizeBytes > announcedBytes) refuseIncomplete();
+      this.#beside?.add(piece);
+      const md5 = this.#beside === undefined ? this.#ownMd5() : undefined;
       for (let at = 0; at < piece.length; at += sliceBytes) {
         const slice = piece.length <= sliceBytes ? piece : piece.subarray(at, at + sliceBytes);
-        this.#md5.update(slice);
+        md5?.update(slice);
         for (const summer of this.#summers) summer.update(slice);
-        const others = this.#md5.yieldToOthers();
+        const others = md5?.yieldToOthers();
         if (others !== undefined) await others;
       }
       yield piece;
       bufferPool.sent(piece);
+      const behind = sizeBytes === announcedBytes ? undefined : this.#beside?.keepUp();
+      if (behind !== undefined) await behind;
     }
     if (announcedBytes !== undefined && sizeBytes !== announcedBytes) refuseIncomplete();
-    const content = {
-      sizeBytes,
-      md5: this.#md5.digest(),
-      checksums: new Map(this.#summers.map((summer) => [summer.algorithm, summer.digest()])),
-    };
-    this.#verify(content);
-    this.verified = content;
+    const md5 = (this.#beside ?? this.#ownMd5()).digest();
+    // A write that fails doesn't await it.
+    if (md5 instanceof Promise) md5.catch(() => undefined);
+    if (contentMd5 !== undefined) {
+      this.hurry();
+      verifyMd5(contentMd5, await md5);
+    }
+    const checksums = new Map(this.#summers.map((summer) => [summer.algorithm, summer.digest()]));
+    this.#verifyChecksum(checksums);
+    this.verified = { sizeBytes, md5, checksums };
   }
 
-  #verify(content: VerifiedContent): void {
-    const { contentMd5, checksum } = this.#body;
-    if (contentMd5 !== undefined && Buffer.compare(contentMd5, content.md5) !== 0) {
-      refuse('BadDigest', 'The Content-MD5 you specified did not match what we received.', {
-        ExpectedDigest: Buffer.from(contentMd5).toString('base64'),
-        CalculatedDigest: Buffer.from(content.md5).toString('base64'),
-      });
-    }
+  hurry(): void {
+    this.#beside?.hurry();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#md5?.close();
+    this.#beside?.close();
+  }
+
+  #ownMd5(): Md5 {
+    this.#md5 ??= this.#checksums.createMd5();
+    // A data store that has given up may still get a chunk that it had asked for.
+    if (this.#isClosed) this.#md5.close();
+    return this.#md5;
+  }
+
+  #verifyChecksum(checksums: VerifiedContent['checksums']): void {
+    const { checksum } = this.#body;
     const claimed = checksum?.value();
     if (checksum === undefined || claimed === undefined) return;
     const { algorithm } = checksum;
-    const computed = content.checksums.get(algorithm);
+    const computed = checksums.get(algorithm);
     const expected = Buffer.from(claimed, 'base64');
     if (expected.length !== CHECKSUM_BYTES[algorithm] || expected.toString('base64') !== claimed) {
       refuse('InvalidRequest', `Value for x-amz-checksum-${algorithm.toLowerCase()} header is invalid.`);
@@ -192,6 +226,14 @@ class BodyCheck {
       refuse('BadDigest', `The ${algorithm} you specified did not match the calculated checksum.`);
     }
   }
+}
+
+function verifyMd5(expected: Uint8Array, computed: Uint8Array): void {
+  if (Buffer.compare(expected, computed) === 0) return;
+  refuse('BadDigest', 'The Content-MD5 you specified did not match what we received.', {
+    ExpectedDigest: Buffer.from(expected).toString('base64'),
+    CalculatedDigest: Buffer.from(computed).toString('base64'),
+  });
 }
 
 /** @throws BackendError EntityTooLarge */
