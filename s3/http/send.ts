@@ -68,16 +68,11 @@ async function writeStream(
     checkOpen(outgoing);
     let result = await iterator.next();
     options.onFirstChunk?.();
-    // Reads one chunk ahead. So a small object is sent together with its headers, and the next chunk of a large object
-    // is read while the socket drains.
     while (result.done !== true) {
       const chunk = result.value;
-      const following = iterator.next();
-      // The promise is awaited later, and its error is handled there. Until then, or if this chunk fails first, this
-      // handler prevents an unhandled rejection.
-      following.catch(() => undefined);
       if (sizeBytes !== undefined && sentBytes + chunk.length === sizeBytes) {
-        await mustEnd(iterator, following);
+        await mustEnd(iterator);
+        // A small object is sent together with its headers.
         if (!outgoing.headersSent) outgoing.writeHead(reply.status, reply.headers);
         sentBytes += chunk.length;
         finished = true;
@@ -90,8 +85,9 @@ async function writeStream(
         throw new Error(`The body is longer than the announced ${sizeBytes} bytes.`);
       }
       drain.progress(chunk.length);
-      if (!outgoing.write(chunk, whenSent(outgoing, chunk))) await drain.wait();
-      result = await following;
+      // Nothing is read ahead: the socket's buffer in the kernel keeps the client busy meanwhile.
+      if (!write(outgoing, chunk)) await drain.wait();
+      result = await iterator.next();
     }
     if (!finished) {
       if (sizeBytes !== undefined && sentBytes !== sizeBytes) {
@@ -106,6 +102,23 @@ async function writeStream(
     drain.release();
     if (!finished) await iterator.return?.();
   }
+}
+
+/**
+ * Writes a chunk, and returns whether the response has room for more. If the system takes all of it at once, its memory
+ * returns at once too. The next block is then read into the same memory, which is still in the processor's cache.
+ */
+function write(outgoing: ServerResponse, chunk: Uint8Array): boolean {
+  const { socket } = outgoing;
+  let release: (() => void) | undefined = whenSent(outgoing, chunk);
+  // Without this, node:http would keep the chunk until the next tick.
+  socket?.cork();
+  const hasRoom = outgoing.write(chunk, () => release?.());
+  socket?.uncork();
+  if (socket?.writable !== true || outgoing.writableLength > 0) return hasRoom;
+  release();
+  release = undefined;
+  return true;
 }
 
 /** Returns a callback for the write of a chunk, which lets its memory be used again. */
@@ -124,11 +137,8 @@ function checkOpen(outgoing: ServerResponse): void {
  * Checks that the stream ends after the announced bytes. This runs before the last chunk is sent, so that the stream's
  * own final checks can still fail the answer.
  */
-async function mustEnd(
-  iterator: AsyncIterator<Uint8Array>,
-  following: Promise<IteratorResult<Uint8Array>>,
-): Promise<void> {
-  for (let result = await following; result.done !== true; result = await iterator.next()) {
+async function mustEnd(iterator: AsyncIterator<Uint8Array>): Promise<void> {
+  for (let result = await iterator.next(); result.done !== true; result = await iterator.next()) {
     if (result.value.length > 0) throw new Error('The body is longer than the announced size.');
   }
 }
