@@ -5,7 +5,7 @@ WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci
 COPY . .
-RUN node_modules/node-linux-*/bin/node packaging/binary/run.ts --licenses /licenses.txt /image/usr/bin/s3d
+RUN node_modules/node-linux-*/bin/node packaging/binary/run.ts --without-isal --licenses /licenses.txt /image/usr/bin/s3d
 
 FROM built AS assembled
 RUN install -D -m 644 /licenses.txt /image/usr/share/doc/s3d/licenses.txt && packaging/container/assemble.sh /image
@@ -28,7 +28,7 @@ EXPOSE 9000
 ENTRYPOINT ["/usr/bin/docker-entrypoint.sh"]
 
 # The last stage is what `docker build` makes by default.
-# The image has s3d, Node.js, BusyBox, bash, curl, tini and their libraries. It has no package manager and no set-user-ID program.
+# The image has s3d, Node.js, BusyBox, bash, curl, tini, ISA-L and their libraries. It has no package manager and no set-user-ID program.
 FROM scratch
 LABEL org.opencontainers.image.title="s3d" \
       org.opencontainers.image.description="A distributed S3-compatible object store" \

@@ -18,6 +18,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { build } from 'esbuild';
 import { writeBundle } from '../bundle.ts';
 import { stripElf } from '../strip_elf.ts';
+import { canFetchIsal, fetchIsal } from './isal.ts';
 import { dropLibatomic } from './libatomic.ts';
 import { writeLibraries } from './libraries.ts';
 import { addons, readPackageFile, type Architecture } from './machine_code.ts';
@@ -39,17 +40,30 @@ interface BinaryOptions {
   readonly file: string;
   /** A file for the notices of all that is in the executable, which must be passed on with it. */
   readonly licenses?: string | undefined;
+  /** Whether it brings ISA-L. Otherwise it uses the system's, if there is one. Default: if micromamba can fetch it. */
+  readonly withIsal?: boolean | undefined;
 }
 
 /** Writes the executable for Linux. It needs `node_modules`, and the registry for another processor than this machine's. */
-export async function buildBinary({ arch, file, licenses }: BinaryOptions): Promise<void> {
+export async function buildBinary({
+  arch,
+  file,
+  licenses,
+  withIsal = canFetchIsal(),
+}: BinaryOptions): Promise<void> {
   mkdirSync(dirname(resolve(file)), { recursive: true });
   // Beside the result, so that a rename can replace an executable that is running.
   const work = mkdtempSync(`${resolve(file)}.build-`);
   try {
     const [assets, downloads] = [join(work, 'assets'), join(work, 'downloads')];
     const notices = await writeProgram(join(assets, 's3d'));
-    writeAddons(assets, (addon) => readPackageFile(addon.file(arch), downloads));
+    const code = new Map(addons.map((addon) => [addon.name, readPackageFile(addon.file(arch), downloads)]));
+    if (withIsal) {
+      const { bytes, notice } = fetchIsal(arch, join(work, 'isal'));
+      code.set('isal', bytes);
+      notices.push(notice);
+    }
+    writeAddons(assets, code);
     await writeScript('loader.ts', join(assets, 's3d/loader.js'));
     await writeScript('main.ts', join(work, 'main.js'));
     const node = stripElf(readPackageFile([`node-linux-${arch}`, 'bin/node'], downloads));
@@ -94,12 +108,12 @@ async function writeProgram(folder: string): Promise<string[]> {
   ];
 }
 
-function writeAddons(assets: string, read: (addon: (typeof addons)[number]) => Buffer): void {
+function writeAddons(assets: string, code: ReadonlyMap<string, Buffer>): void {
   mkdirSync(join(assets, 'addons'));
-  const digests = addons.map((addon) => {
-    const bytes = stripElf(read(addon));
-    writeFileSync(join(assets, 'addons', addon.name), bytes);
-    return [addon.name, hash('sha256', bytes)];
+  const digests = [...code].map(([name, whole]) => {
+    const bytes = stripElf(whole);
+    writeFileSync(join(assets, 'addons', name), bytes);
+    return [name, hash('sha256', bytes)];
   });
   writeFileSync(join(assets, 'addons.json'), JSON.stringify(Object.fromEntries(digests)));
 }

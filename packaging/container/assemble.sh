@@ -12,7 +12,7 @@ apt-get update -qq
 # Health checks that were written for MinIO's image call curl or bash. The entrypoint makes tini process 1.
 programs='bash busybox curl tini'
 # shellcheck disable=SC2086
-libraries=$(apt-cache depends --recurse --important $programs libstdc++6 | grep -E '^(lib|zlib|gcc)' | sort -u)
+libraries=$(apt-cache depends --recurse --important $programs libstdc++6 libisal2 | grep -E '^(lib|zlib|gcc)' | sort -u)
 # shellcheck disable=SC2086
 apt-get download -qq $programs $libraries
 mkdir -p "$image/var/lib/dpkg/status.d"

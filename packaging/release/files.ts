@@ -42,6 +42,7 @@ export function releaseSteps(version: string): Step[] {
         names: hasNotices ? [name, notices] : [name],
         build: (folder) =>
           buildBinary({
+            withIsal: true,
             arch,
             file: join(folder, name),
             licenses: hasNotices ? join(folder, notices) : undefined,

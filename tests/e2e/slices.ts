@@ -26,7 +26,17 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'console/settings',
     'console/transfer',
   ],
-  clients: ['bad_input', 'clients', 'clients/', 'content', 'export', 'python_sdk', 'stopping', 'tools'],
+  clients: [
+    'bad_input',
+    'clients',
+    'clients/',
+    'content',
+    'export',
+    'isal',
+    'python_sdk',
+    'stopping',
+    'tools',
+  ],
   cluster: [
     'erasure_sets',
     'folder_to_cluster',

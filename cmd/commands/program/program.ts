@@ -17,7 +17,11 @@ export async function version({ output, env }: Call): Promise<void> {
   const own = await readVersion();
   // Scripts take the third word of MinIO's line.
   const name = isNamedMinio(env) ? `minio version s3d-${own}` : `s3d ${own}`;
-  output.result({ version: own, node: process.version }, `${name} (Node ${process.version})`);
+  const { isal } = await import('../../../base/runtime/isal.ts');
+  output.result(
+    { version: own, node: process.version, has_isal: isal !== undefined },
+    `${name} (Node ${process.version})`,
+  );
 }
 
 export async function man({ output, commands }: Call): Promise<void> {

@@ -24,6 +24,14 @@ const copyMs = 30_000;
 
 /** Returns the exports of an add-on. */
 export function loadAddon(name: string): unknown {
+  const module = { exports: {} };
+  openAddon(name, (path) => process.dlopen(module, path));
+  return module.exports;
+}
+
+/** Calls `open` with the path of an add-on or another shared library. Returns false if the executable lacks it. */
+export function openAddon(name: string, open: (path: string) => void): boolean {
+  if (!names.includes(name)) return false;
   const bytes = new Uint8Array(getRawAsset(`addons/${name}`));
   const at = names.indexOf(name);
   if (Atomics.compareExchange(descriptors, at, unused, copying) === unused) {
@@ -32,15 +40,14 @@ export function loadAddon(name: string): unknown {
   }
   Atomics.wait(descriptors, at, copying, copyMs);
   const descriptor = Atomics.load(descriptors, at);
-  const module = { exports: {} };
   try {
     loadCopy({ name, bytes, descriptor: descriptor > 0 ? descriptor : undefined }, (path) => {
       if (hash('sha256', readFileSync(path)) !== digests[name])
         throw new Error(`its checksum is wrong, so ${process.execPath} is damaged; install s3d again`);
-      process.dlopen(module, path);
+      open(path);
     });
   } catch (cause) {
     throw new Error(`can't load the add-on ${name}: ${messageOf(cause)}`, { cause });
   }
-  return module.exports;
+  return true;
 }

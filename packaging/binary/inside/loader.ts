@@ -6,7 +6,7 @@
 import { isBuiltin, registerHooks } from 'node:module';
 import { getAsset, getAssetKeys } from 'node:sea';
 import { constants, runInThisContext } from 'node:vm';
-import { loadAddon } from './addons.ts';
+import { loadAddon, openAddon } from './addons.ts';
 
 /**
  * Runs the module with this URL as the program of this thread.
@@ -15,7 +15,7 @@ import { loadAddon } from './addons.ts';
 export function run(program: string, preloads: readonly string[] = []): void {
   registerAssets();
   // The libraries call this in place of their own search for machine code; see ../libraries.ts.
-  Object.assign(globalThis, { s3dLoadAddon: loadAddon });
+  Object.assign(globalThis, { s3dLoadAddon: loadAddon, s3dOpenAddon: openAddon });
 
   // A program whose promise nothing can settle any more has failed. Node.js has this exit code for it.
   const markUnsettled = (): void => void (process.exitCode = 13);

@@ -22,6 +22,8 @@ export interface S3Load {
 
 export const large = { prefix: 'large/', keys: 20, objectBytes: largeMiB << 20, clients: 8 } as const;
 export const small = { prefix: 'small/', keys: pageKeys, objectBytes: 4096, clients: 32 } as const;
+const of16MiB = { prefix: '16m/', keys: 8, objectBytes: 16 << 20, clients: 8 } as const;
+const of64MiB = { prefix: '64m/', keys: 1, objectBytes: 64 << 20, clients: 1 } as const;
 const of256KiB = { prefix: '256k/', keys: 200, objectBytes: 256 << 10, clients: 32 } as const;
 const of16KiB = { prefix: '16k/', keys: 500, objectBytes: 16 << 10, clients: 32 } as const;
 
@@ -45,6 +47,8 @@ const inCalls = { unit: '1', unitsPerCall: 1 };
 export const namedLoads = {
   put4m: { title: 'PUT 4 MiB', ...inMiB, ...uploads(large) },
   get4m: { title: 'GET 4 MiB', ...inMiB, ...large, operation: 'get' },
+  put64m: { title: 'one PUT of 64 MiB', ...inMiB, unitsPerCall: 64, ...uploads(of64MiB) },
+  get16m: { title: 'GET 16 MiB', ...inMiB, unitsPerCall: 16, ...of16MiB, operation: 'get' },
   cold4m: { title: 'cold 4 MiB', ...inMiB, ...coldReads(large, 64) },
   put256k: { title: 'PUT 256 KiB', ...inCalls, ...uploads(of256KiB) },
   get256k: { title: 'GET 256 KiB', ...inCalls, ...of256KiB, operation: 'get' },

@@ -126,6 +126,8 @@ test('every library in it loads, and has its notice', async () => {
   const licenses = await readFile(join(folder, 'licenses'), 'utf8');
   for (const name of names) expect(licenses).toContain(`${/^(?:@[^/]+\/)?[^/]+/.exec(name)![0]} (`);
   expect(licenses).toContain('Node.js is licensed for use as follows');
+  expect(licenses).toContain('Intel Corporation');
+  expect(JSON.parse(await s3dOutput(['version', '-json'], { command }))).toMatchObject({ has_isal: true });
 });
 
 test.each([
