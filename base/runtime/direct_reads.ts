@@ -3,8 +3,11 @@
  * This uses private fields; see docs/internals/private-interfaces.md. Nothing is read this way before a self-test has passed.
  */
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
 import { connect, Socket } from 'node:net';
+import { setImmediate } from 'node:timers/promises';
+import { native } from './native.ts';
 
 interface Handle {
   /** Adds a listener that reads into this buffer, and from then on into those that the socket's generator returns. */
@@ -47,9 +50,9 @@ const selfTestMs = 5000;
 let isEnabled = false;
 let selfTest: Promise<boolean> | undefined;
 
-/** Runs the self-test, once in each thread. Like native calls, direct reads are for Linux, and `S3D_NATIVE=off` forbids them. */
+/** Runs the self-test, once in each thread. Direct reads go with native calls, and so are off on Node.js 24, which fails it. */
 export async function enableDirectReads(): Promise<'on' | 'off' | 'failed'> {
-  if (process.platform !== 'linux' || process.env['S3D_NATIVE'] === 'off') return 'off';
+  if (native === undefined) return 'off';
   isEnabled = await (selfTest ??= passesSelfTest());
   return isEnabled ? 'on' : 'failed';
 }
@@ -118,42 +121,50 @@ function skip(parser: Parser, bytes: Uint8Array): number | Error {
   }
 }
 
-/** Sends a body together with the next request, over a socket without a port or a file. */
-async function passesSelfTest(): Promise<boolean> {
-  const [path, body] = [`\0s3d-${randomUUID()}`, randomUUID().repeat(100)];
-  const { promise, resolve } = Promise.withResolvers<boolean>();
-  const fail = (): void => resolve(false);
-  const received = Buffer.alloc(2 * body.length);
-  let filled = 0;
-  let first: IncomingMessage | undefined;
-  const sink: BodySink = {
-    space: () => received.subarray(filled, filled + 1000),
-    onBytes: (count) => void (filled += count),
+/** Sends requests over a socket without a port or a file. Each changes between the parser and direct reads within its body. */
+export async function passesSelfTest(): Promise<boolean> {
+  const path = `\0s3d-${randomUUID()}`;
+  const server = createServer().on('error', () => undefined);
+  server.listen({ path, exclusive: true });
+  const client = connect(path).on('error', () => undefined);
+  const signal = AbortSignal.timeout(selfTestMs);
+  const next = async (bytes: string): Promise<IncomingMessage> => {
+    client.write(bytes);
+    const [incoming] = (await once(server, 'request', { signal })) as [IncomingMessage];
+    return incoming.on('error', () => undefined);
   };
-  const server = createServer((incoming) => {
-    if (first !== undefined) {
-      const isWhole = first.complete && first.readableLength === 0;
-      resolve(isWhole && incoming.url === '/next' && received.toString('latin1', 0, filled) === body);
-      return;
-    }
-    first = incoming.on('error', fail);
-    setImmediate(() => {
-      try {
-        if (divert(incoming, body.length, sink) === undefined) fail();
-        else client.write(`${body}GET /next HTTP/1.1\r\nHost: test\r\n\r\n`);
-      } catch {
-        // A field has changed, which is what this test looks for.
-        fail();
-      }
-    });
-  });
-  server.on('error', fail).listen({ path, exclusive: true });
-  const client = connect(path).on('error', fail).on('close', fail);
-  client.write(`PUT / HTTP/1.1\r\nHost: test\r\nContent-Length: ${body.length}\r\n\r\n`);
-  const timer = setTimeout(fail, selfTestMs);
-  const passed = await promise;
-  clearTimeout(timer);
-  client.destroy();
-  server.close().closeAllConnections();
-  return passed;
+  const parts = [randomUUID(), randomUUID().repeat(50), randomUUID()] as const;
+  const body = parts.join('');
+  const head = `PUT / HTTP/1.1\r\nHost: test\r\nContent-Length: ${body.length}\r\n\r\n`;
+  const space = Buffer.alloc(1000);
+  let received = '';
+  const sink: BodySink = {
+    space: () => space,
+    onBytes: (count) => void (received += space.toString('latin1', 0, count)),
+  };
+  const divertSoon = async (incoming: IncomingMessage): Promise<(() => void) | undefined> => {
+    await setImmediate();
+    received = String(incoming.read() ?? '');
+    return divert(incoming, body.length - received.length, sink);
+  };
+  const isWhole = (incoming: IncomingMessage): boolean =>
+    incoming.complete && received + String(incoming.read() ?? '') === body && incoming.readableLength === 0;
+  try {
+    // Some parsers keep the callback that they have found at a body's first byte.
+    const first = await next(head + parts[0]);
+    if ((await divertSoon(first)) === undefined) return false;
+    const second = await next(parts[1] + parts[2] + head);
+    if (!isWhole(first)) return false;
+    const stop = await divertSoon(second);
+    client.write(parts[0] + parts[1]);
+    while (received.length < parts[0].length + parts[1].length) await setImmediate(undefined, { signal });
+    stop?.();
+    return (await next(parts[2] + head)).method === 'PUT' && isWhole(second);
+  } catch {
+    // A field has changed, or a request didn't arrive in time. That is what this test looks for.
+    return false;
+  } finally {
+    client.destroy();
+    server.close().closeAllConnections();
+  }
 }

@@ -1,4 +1,5 @@
 import { hash, randomBytes } from 'node:crypto';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
@@ -9,7 +10,7 @@ import * as fc from 'fast-check';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { limitCalls } from '../../base/http/connection_limits.ts';
-import { enableDirectReads } from '../../base/runtime/direct_reads.ts';
+import { enableDirectReads, passesSelfTest } from '../../base/runtime/direct_reads.ts';
 import { answerHalfClosed } from '../../base/runtime/socket_fields.ts';
 import { TransferMemory } from '../transfer_memory.ts';
 import { IncomingClientBody } from './client_body.ts';
@@ -123,6 +124,27 @@ function chunked(body: Buffer, pieceBytes: number): Buffer[] {
 }
 
 const send = (socket: Socket, bytes: Uint8Array) => new Promise((resolve) => socket.write(bytes, resolve));
+
+test.each(['function', 'null'])(
+  "the self-test fails with a parser that keeps a body's first callback if that is a %s",
+  async (kept) => {
+    const keep = (message: unknown): void => {
+      unsubscribe('http.server.request.start', keep);
+      const { parser } = (message as { socket: { parser: { constructor: { kOnBody: number } } } }).socket;
+      const { kOnBody } = parser.constructor;
+      const original: unknown = Reflect.get(parser, kOnBody);
+      let callback = original;
+      const set = (value: unknown): void => {
+        if (kept === 'null' && value === null) callback = null;
+      };
+      Object.defineProperty(parser, kOnBody, { get: () => callback, set, configurable: true });
+      // Node.js uses the parser again.
+      onTestFinished(() => void Object.defineProperty(parser, kOnBody, { value: original, writable: true }));
+    };
+    subscribe('http.server.request.start', keep);
+    expect(await passesSelfTest()).toBe(false);
+  },
+);
 
 describe.each(['http', 'https'] as const)('over %s', (scheme) => {
   test('each request ends where it does for the parser alone, also if it is pipelined, cut or too long', async () => {
