@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { isalVersion } from './binary/isal.ts';
 import { builtIn, licenseProblems, type Lockfile } from './licenses.ts';
 
 interface Sbom {
@@ -29,6 +30,14 @@ function shippedPackages(): Sbom {
   sbom.dependencies = sbom.dependencies
     .filter(({ ref }) => shipped.has(ref))
     .map(({ ref, dependsOn }) => ({ ref, dependsOn: dependsOn.filter((other) => shipped.has(other)) }));
+  // The executable brings this library, which is no npm package.
+  const isal = {
+    type: 'library',
+    name: 'isa-l',
+    version: isalVersion,
+    licenses: [{ license: { id: 'BSD-3-Clause' } }],
+  };
+  sbom.components.push({ ...isal, 'bom-ref': `isa-l@${isalVersion}`, scope: 'optional', properties: [] });
   return sbom;
 }
 
