@@ -15,7 +15,7 @@ export function releaseBlock(block: BlockRecord): void {
 }
 
 /**
- * Result of writing a shard's body. `last` is the last block, which the caller appends together with the close record.
+ * Result of writing a shard's body. The caller appends `last` together with the close record.
  */
 interface WrittenBody {
   readonly sizeBytes: number;
@@ -25,7 +25,7 @@ interface WrittenBody {
 }
 
 /**
- * Cuts a body into blocks and appends all but the last one. At most `maxUnsyncedBytes` (or one block) are being written
+ * Cuts a body into blocks and appends them, except a short last one or the only one. At most `maxUnsyncedBytes` (or one block) are being written
  * at the same time. The blocks stay invisible until a close record refers to them.
  */
 export async function writeBody(
@@ -98,13 +98,15 @@ export async function writeBody(
     for await (const chunk of put.body) {
       sizeBytes += chunk.length;
       let rest = chunk;
-      while (rest.length > 0) {
+      // A shard of one block shares its sync with the close record. Other blocks don't wait for the next chunk.
+      while (rest.length > 0 || (piecesBytes === blockSizeBytes && number > 0)) {
         if (piecesBytes === blockSizeBytes) {
           // Unless the log is busy, the blocks of a chunk are appended without a pause, and share a write and a sync.
           if (!log.isReady) await log.ready(blockSizeBytes);
           appendBlock();
           if (underwayBytes > put.maxUnsyncedBytes) await untilUnderway(put.maxUnsyncedBytes);
           if (failure !== undefined) throw failure.cause;
+          continue;
         }
         const taken = rest.subarray(0, blockSizeBytes - piecesBytes);
         pieces.push(taken);
