@@ -104,3 +104,19 @@ describe.runIf(bufferPool.sharedMemory !== undefined)('shared memory (needs node
     expect(await Promise.all(exits)).toEqual([[2], [3], [4]]);
   });
 });
+
+it('idle pages go back to the system, small and huge ones, and no byte of a slab that is in use', async () => {
+  const shared = SharedMemory.create({ poisons: false, sizeBytes: 32 << 20 })!;
+  const slabs = Array.from({ length: 40 }, () => shared.allocate(700_000)!);
+  const bytesOf = (slab: number) => Buffer.from(shared.view(slab, 700_000));
+  for (const slab of slabs) bytesOf(slab).fill(1);
+  const kept = [slabs[1]!, slabs[25]!];
+  for (const slab of slabs) if (!kept.includes(slab)) shared.release(slab);
+  // Pages that were given back read as zeros.
+  await expect
+    .poll(() => [slabs[0]!, slabs[15]!, slabs[39]!].some((slab) => bytesOf(slab).includes(1)))
+    .toBe(false);
+  expect(kept.some((slab) => bytesOf(slab).includes(0))).toBe(false);
+  for (const slab of kept) shared.release(slab);
+  await expect.poll(() => slabs.some((slab) => bytesOf(slab).includes(1))).toBe(false);
+});

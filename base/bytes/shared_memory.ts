@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout } from 'node:timers';
 import { getHeapStatistics } from 'node:v8';
-import { native, type Native } from '../runtime/native.ts';
+import { hugePageBytes, native, type Native } from '../runtime/native.ts';
 import { webAssembly, webAssemblyPageBytes, type WebAssemblyMemory } from './webassembly.ts';
 
 /** Slabs consist of whole units. This is a multiple of the page size of every supported system. */
@@ -20,6 +20,12 @@ const growthBytes = 16 * 1024 * 1024;
 const maxHeapShare = 0.5;
 /** Time after which the pages of a free unit go back to the system. */
 const idleSeconds = 2;
+/**
+ * Beyond this offset, the memory has huge pages, so that a direct write is one request to the disk and not several. Below it,
+ * a small load touches only what it uses.
+ */
+const hugeFromBytes = 8 * 1024 * 1024;
+const hugeUnits = hugePageBytes / unitBytes;
 /** With `S3D_POISON_MEMORY=1`, freed memory is filled with this byte, so that tests notice who still reads it. */
 export const poisonByte = 0xdb;
 
@@ -49,6 +55,8 @@ export class SharedMemory {
   readonly #freedAt: Int32Array;
   /** Number of units that may be used. */
   readonly #limit: Int32Array;
+  /** First unit of the first huge page. */
+  readonly #firstHuge: number;
   /** Size of the memory as this thread's kernels know it. */
   #grownBytes = 0;
   #isTrimPlanned = false;
@@ -66,6 +74,8 @@ export class SharedMemory {
     this.#lengths = table(2);
     this.#freedAt = table(3);
     this.#limit = table(4);
+    const firstHuge = (hugeFromBytes - Number(this.#address % BigInt(hugePageBytes))) / unitBytes;
+    this.#firstHuge = Number.isInteger(firstHuge) ? Math.min(firstHuge, units) : units;
   }
 
   /** Returns undefined if the runtime has no `node:ffi`, or the process has no address space for the memory. */
@@ -87,6 +97,10 @@ export class SharedMemory {
         poisons,
       });
       shared.setLimit(Infinity);
+      native.preferHugePages(
+        shared.#address + BigInt(shared.#firstHuge * unitBytes),
+        (units - shared.#firstHuge) * unitBytes,
+      );
       return shared;
     } catch (error) {
       if (error instanceof RangeError) return undefined;
@@ -178,19 +192,24 @@ export class SharedMemory {
     setTimeout(() => this.#trim(), idleSeconds * 1000).unref();
   }
 
-  /** Gives the pages of idle units back to the system. */
+  /** Gives the pages of idle units back to the system. A huge page goes as a whole, or it would come back as small ones. */
   #trim(): void {
     this.#isTrimPlanned = false;
     const now = currentSecond();
-    this.#freedAt.forEach((freedAt, unit) => {
-      if (freedAt === 0 || this.#isTaken[unit] === 1) return;
-      if (now - freedAt < idleSeconds) this.#planTrim();
-      else if (this.#claim(unit, 1)) {
-        this.#native.discard(this.#address + BigInt(unit * unitBytes), unitBytes);
-        this.#freedAt[unit] = 0;
-        this.#unclaim(unit, 1);
+    const { length } = this.#freedAt;
+    for (let first = 0, count = 1; first < length; first += count) {
+      count = first < this.#firstHuge ? 1 : Math.min(hugeUnits, length - first);
+      const freedAt = this.#freedAt.subarray(first, first + count);
+      const latest = Math.max(...freedAt);
+      // The release of a taken unit plans the next trim.
+      if (latest === 0 || this.#isTaken.subarray(first, first + count).includes(1)) continue;
+      if (now - latest < idleSeconds) this.#planTrim();
+      else if (this.#claim(first, count)) {
+        this.#native.discard(this.#address + BigInt(first * unitBytes), count * unitBytes);
+        freedAt.fill(0);
+        this.#unclaim(first, count);
       }
-    });
+    }
   }
 }
 

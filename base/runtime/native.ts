@@ -25,6 +25,8 @@ export interface Native extends UdpOptions {
   view(address: bigint, lengthBytes: number): ArrayBuffer;
   /** Gives whole pages back to the system. They read as zeros afterwards. */
   discard(address: bigint, lengthBytes: number): void;
+  /** Asks for pages of `hugePageBytes` in a range, if the system has such. */
+  preferHugePages(address: bigint, lengthBytes: number): void;
   /** Prepares a file for `readCached`: a new access time would have to wait for the disk. Returns whether that worked. */
   keepAccessTime(descriptor: number): boolean;
   /** Fills the targets if the page cache has all their bytes. After false, an ordinary read gets them, or the reason. */
@@ -79,6 +81,7 @@ const F_SETFD = 2;
 const F_SETFL = 4;
 const ALL_SEALS = 0xf;
 const MADV_DONTNEED = 4;
+const MADV_HUGEPAGE = 14;
 const MFD_CLOEXEC = 1;
 const MFD_ALLOW_SEALING = 2;
 const O_CLOEXEC = 0o2000000;
@@ -87,6 +90,8 @@ const RWF_NOWAIT = 8;
 const SO_SNDTIMEO = 21;
 const SOCK_DGRAM = 2;
 const SOL_SOCKET = 1;
+
+export const hugePageBytes = 2 * 1024 * 1024;
 
 export const native: Native | undefined = load();
 
@@ -135,6 +140,10 @@ function callsOf(ffi: Ffi, libc: Libc): Native {
     addressOf: (bytes) => ffi.getRawPointer(bytes),
     view: (address, lengthBytes) => ffi.toArrayBuffer(address, lengthBytes, false),
     discard: (address, lengthBytes) => void libc.madvise(address, BigInt(lengthBytes), MADV_DONTNEED),
+    preferHugePages: (address, lengthBytes) => {
+      // With larger pages, a huge one has 32 MiB or more.
+      if (pageBytes === 4096) libc.madvise(address, BigInt(lengthBytes), MADV_HUGEPAGE);
+    },
     keepAccessTime: (descriptor) => libc.fcntl(descriptor, F_SETFL, constants.O_NOATIME) === 0,
     readCached,
     readCachedFile: (path, targets, position) => {
