@@ -26,6 +26,12 @@ const http2ToHttp3: Driver = {
 };
 transportContract('http2 to an http3 listener', { driver: () => http2ToHttp3, secure: true });
 
+function datagramBytes(session: Http3ClientSession) {
+  // A lost probe is noticed only when later packets arrive.
+  session._eventLoop?.ping();
+  return Reflect.get(session._eventLoop?.getSessionMetrics() ?? {}, 'pmtu');
+}
+
 describe('http3', () => {
   const rig = new Rig({ driver: () => autoDriver, secure: true });
   afterEach(() => rig.close());
@@ -97,11 +103,7 @@ describe('http3', () => {
       );
       rig.onClose(() => session.close());
       await session.ready();
-      await until(() => {
-        // A lost probe is noticed only when later packets arrive.
-        session._eventLoop?.ping();
-        return Reflect.get(session._eventLoop?.getSessionMetrics() ?? {}, 'pmtu') === 16_368;
-      });
+      await until(() => datagramBytes(session) === 16_368);
     },
   );
 
@@ -118,7 +120,11 @@ describe('http3', () => {
       );
       rig.onClose(() => session.close());
       dialed.resolve(session);
-      void session.ready().then(pass);
+      // A connection that has yet to find its size is harmless, and the library may announce it too late to be closed.
+      void session
+        .ready()
+        .then(() => until(() => datagramBytes(session) > 16_368))
+        .then(pass);
       return true;
     }
     const spy = vi.spyOn(library.Http3SecureServer.prototype, 'emit').mockImplementation(emit);
@@ -126,7 +132,12 @@ describe('http3', () => {
     const early = await dialed.promise;
     await until(() => {
       // An idle connection would be closed in any case.
-      if (!early.closed) early._eventLoop?.ping();
+      try {
+        early._eventLoop?.ping();
+      } catch (error) {
+        // The library's thread ends before the session reports that it is closed.
+        expect(String(error)).toContain('client worker not running');
+      }
       return early.closed;
     });
     await rig.dial(port).connected(60_000);

@@ -166,7 +166,8 @@ class Http3Listener implements Listener {
     native.forbidFragments(this.#port);
     native.loseLoopbackDatagrams(this.#port, unbatchedSizes);
     // The library's thread has answered since the port was bound. Its clients may have settled on a size that no longer
-    // arrives, so they must connect again. The next whole turn of the event loop announces the last of them.
+    // arrives, so they must connect again. Settling takes several round trips, so the next whole turn of the event loop
+    // announces the last of those.
     await endOfTurn().then(endOfTurn);
     for (const session of sessions.values()) this.#settle(session.close(noError));
   }
