@@ -52,7 +52,7 @@ export interface EngineContext {
     isReal?: ((changedMs: number) => Promise<boolean>) | undefined;
     /** Says whether neither site can lose a finished transfer unnoticed any more. It began at this monotonic time. */
     isKept?: ((beganMs: number) => Promise<boolean>) | undefined;
-    /** Says whether this site has gone back to a backup or a snapshot, and has yet to get what it has lost. */
+    /** Says whether this site may have gone back to a backup or a snapshot, and may lack what has changed since. */
     isBehind?: (() => Promise<boolean>) | undefined;
   };
   /**

@@ -22,7 +22,7 @@ import { RemoteError } from '../remotes/remote.ts';
 import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import { scanPages, type Row } from '../state/state_rows.ts';
-import { attemptToSend, isDue, messageOf } from './attempt.ts';
+import { attemptToSend, confirmSent, isDue, messageOf } from './attempt.ts';
 import type { Result } from './attempt_result.ts';
 import { backfillKeyNow, backfillPage } from './backfill.ts';
 import type { ClientPriority } from './client_priority.ts';
@@ -68,6 +68,12 @@ interface RouteSenderOptions {
   readonly priority: ClientPriority;
   readonly onSent: (sizeBytes: number) => void;
   readonly onError: (error: unknown) => void;
+}
+
+interface Steps {
+  readonly send: () => Promise<Result>;
+  /** Returns `first` itself if it has seen that the other site has the change. */
+  readonly repeat: (first: Result) => Promise<Result>;
 }
 
 /** The place of an entry among those of its key. */
@@ -347,17 +353,12 @@ export class RouteSender {
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
     const admission = await this.#admission(local.bucket.row, { entry, turn, row: local.version.row });
     if (admission === undefined) return 'held';
-    const beganMs = context.monotonicMs();
-    const result = await attemptToSend(context, {
-      route,
-      stored,
-      local,
-      destination,
-      epoch,
-      signal,
-      ...admission,
+    const attempt = { ...admission, route, stored, local, destination, epoch, signal };
+    const result = await this.#transfer(local.bucket.row, {
+      send: () => attemptToSend(context, attempt),
+      repeat: (first) => confirmSent(context, attempt, first),
     });
-    if (!(await this.#isKept(local.bucket.row, { result, beganMs }))) return 'held';
+    if (result === undefined) return 'held';
     if (result.checkedRestoreMs !== undefined) return this.#noteCheck(result);
     const { failure, sent } = result;
     if (sent !== undefined && sent.copyId !== entry.versionId) await handOver(context, route, result);
@@ -392,26 +393,31 @@ export class RouteSender {
     const admission = await this.#admission(source, { entry, turn });
     if (admission === undefined) return 'held';
     const attempt = { ...admission, route, stored, destination, epoch, signal: this.#stop.signal };
-    const beganMs = context.monotonicMs();
-    const result = await attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
-    if (!(await this.#isKept(source, { result, beganMs }))) return 'held';
+    const send = (): Promise<Result> =>
+      attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
+    const result = await this.#transfer(source, { send, repeat: send });
+    if (result === undefined) return 'held';
     if (result.checkedRestoreMs !== undefined) return this.#noteCheck(result);
     this.#count(entry, result.failure);
     await this.#results.commit(result, lingerMs);
     return result.failure?.blocksKey === true ? 'blocked' : 'passed';
   }
 
-  /** An entry stays in the queue as long as a snapshot of either site could lack it unnoticed. */
-  async #isKept(
-    bucket: Bucket,
-    { result, beganMs }: { readonly result: Result; readonly beganMs: number },
-  ): Promise<boolean> {
-    const { isKept } = this.#context.pair;
-    if (isKept === undefined || !isPaired(bucket) || result.failure !== undefined) return true;
+  /** Returns undefined as long as a snapshot of either paired site could lack the entry unnoticed. */
+  async #transfer(bucket: Bucket, { send, repeat }: Steps): Promise<Result | undefined> {
+    const { pair, monotonicMs } = this.#context;
+    const { isKept } = pair;
+    const beganMs = monotonicMs();
+    const first = await send();
+    if (isKept === undefined || !isPaired(bucket) || first.failure !== undefined) return first;
     this.#arrived++;
     this.#options.lanes.freed.wakeAll();
     try {
-      return await isKept(beganMs);
+      if (!(await isKept(beganMs))) return undefined;
+      if (first.sent === undefined && first.isDeleted !== true) return first;
+      // A running machine may have gone back to a snapshot of its memory between the transfer and that word.
+      const second = await repeat(first);
+      return second === first || second.failure !== undefined || (await isKept(beganMs)) ? second : undefined;
     } finally {
       this.#arrived--;
     }

@@ -25,6 +25,7 @@ export async function sendToS3d(transfer: Transfer): Promise<string> {
     return row.versionId;
   }
   const looksFirst =
+    transfer.wasSent === true ||
     entry.failure !== undefined ||
     (transfer.isToSite && entry.isRepeat === true && !isOfWalk(entry)) ||
     row.sizeBytes > lookFirstBytes;

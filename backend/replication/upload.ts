@@ -40,6 +40,8 @@ export interface Transfer extends KeyVersion, Destination {
   readonly terms?: readonly string[] | undefined;
   /** Whether that site is only asked if it has deleted the version, and gets no bytes. */
   readonly isProbe?: boolean;
+  /** Whether an attempt has just succeeded, so that the destination most likely has the bytes. */
+  readonly wasSent?: boolean;
   /** Undefined for a delete marker. */
   readonly content: ContentRow | undefined;
   /** The entry as it was before this attempt. */

@@ -36,6 +36,8 @@ import { rowKeys } from '../../iam/store/entity_rows.ts';
 
 const routesAtOnce = 8;
 const maxFailures = 20;
+/** Time for which lifecycle rules rely on one call to the other site. It is longer than the call's timeout. */
+const greetingMs = 30_000;
 /** Number of queue entries that are read. With more, it is unknown whether all were refused. */
 const maxRefused = 200_000;
 
@@ -76,7 +78,8 @@ export class OwnSite {
   readonly shared: Readonly<Record<SubjectName, SharedSubject>>;
   readonly address: AddressProof;
   readonly sequence: Sequence;
-  #firstMeeting: Promise<void> | undefined;
+  #greeting: { readonly atMs: number; readonly ended: Promise<void> } | undefined;
+  #hasMet = false;
 
   constructor(options: SiteOptions) {
     const { engine, sealer } = options;
@@ -131,27 +134,32 @@ export class OwnSite {
     const hello = { orderId: pair.order.id, wantsQueue, heard: await this.sequence.heard() };
     const theirs = await this.other(pair, signal).call('hello', hello);
     await this.sequence.check(theirs.heard);
+    this.#hasMet = true;
     return theirs;
   }
 
-  /** Like `isRestored`, but asks the other site at its first call. */
+  /** Returns whether this site may have gone back to a backup or a snapshot, and may lack what has changed since. */
   async isBehind(): Promise<boolean> {
-    const pair = await pairRow.read(this.engine.state);
+    const { state, clock } = this.engine;
+    const pair = await pairRow.read(state);
     if (pair === undefined) return false;
-    // Only the other site can tell that this process has started on a snapshot. If it is down, this site goes on alone.
-    this.#firstMeeting ??= this.#greet(pair, {
-      wantsQueue: false,
-      signal: new AbortController().signal,
-    }).then(
-      () => undefined,
-      (error: unknown) => {
-        if (error instanceof RemoteError) return;
-        this.#firstMeeting = undefined;
-        throw error;
-      },
-    );
-    await this.#firstMeeting;
+    // Only the wall clock counts the time since a snapshot of the machine's memory.
+    if (this.#greeting === undefined || Math.abs(clock() - this.#greeting.atMs) > greetingMs)
+      this.#greeting = { atMs: clock(), ended: this.#greetIfThere(pair) };
+    await this.#greeting.ended;
+    // Only the other site can tell that this process has started on a snapshot. Its fence says that it may be lost for good.
+    if (!this.#hasMet && pair.order.there !== 'fenced') return true;
     return this.isRestored(pair);
+  }
+
+  async #greetIfThere(pair: Pair): Promise<void> {
+    try {
+      await this.#greet(pair, { wantsQueue: false, signal: new AbortController().signal });
+    } catch (error) {
+      if (error instanceof RemoteError) return;
+      this.#greeting = undefined;
+      throw error;
+    }
   }
 
   /** Returns whether this site has gone back to a backup or a snapshot, and has yet to get what it has lost. */

@@ -65,7 +65,8 @@ export class Sequence {
     await this.#update(heardRow, (row) => {
       const known = row?.number ?? 0;
       // A late question may have raised a snapshot's number to one that was given meanwhile. That counts as going back.
-      if (hasRestarted && known > heard) return { number: Math.max(known, number) + leap };
+      if (known > heard && (hasRestarted || number === known))
+        return { number: Math.max(known, number) + leap };
       return number > known ? { number } : undefined;
     });
     return answer;

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { saysEqual } from './judge.ts';
 import type { PairedSite } from './site.ts';
-import { has, key, settle, statusAt, twoSites, type TwoSites } from './two_sites.ts';
+import { has, key, settle, signal, statusAt, twoSites, type TwoSites } from './two_sites.ts';
 
 const tags = (value: string) =>
   `<Tagging><TagSet><Tag><Key>of</Key><Value>${value}</Value></Tag></TagSet></Tagging>`;
@@ -120,15 +120,10 @@ it('brings back a retention that has ended since', async () => {
   await expectSame(sites, 'GET /fixed/k?retention=');
 });
 
-it.each([
-  ['east', 'snapshot'],
-  ['west', 'snapshot'],
-  ['west', 'snapshot and own walk'],
-  ['west', 'backup'],
-  ['west', 'nothing'],
-] as const)('keeps a version whose expiry tag %s has removed, after %s', async (at, how) => {
+/** Returns sites with an object that a rule expires after a day, and a snapshot of east. */
+async function withTrash() {
   const sites = await twoSites();
-  const { east, west, world } = sites;
+  const { east } = sites;
   await ok(
     east,
     'PUT /fixed?lifecycle=',
@@ -137,7 +132,21 @@ it.each([
   await ok(east, 'PUT /fixed/k', 'first');
   await ok(east, 'PUT /fixed/k?tagging=', tags('trash'));
   await settle(sites);
-  const rows = rowsOf(east);
+  return { ...sites, rows: rowsOf(east) };
+}
+
+it.each([
+  ['east', 'snapshot'],
+  ['west', 'snapshot'],
+  ['west', 'snapshot and own walk'],
+  ['west', 'snapshot while west is down'],
+  ['west', 'snapshot of the memory'],
+  ['west', 'backup'],
+  ['west', 'nothing'],
+] as const)('keeps a version whose expiry tag %s has removed, after %s', async (at, how) => {
+  const sites = await withTrash();
+  const { east, west, world, rows } = sites;
+  await east.sites.own.isBehind();
   await ok(sites[at], 'PUT /fixed/k?tagging=', tags('keep'));
   await sites.sync();
   world.nowMs += 3 * 86_400_000;
@@ -145,13 +154,34 @@ it.each([
   if (how === 'backup') {
     await east.restore(rows);
     await east.resume();
-  } else if (how !== 'nothing') await east.restart(rows);
-  if (how !== 'snapshot') {
+  } else if (how === 'snapshot of the memory') east.revert(rows);
+  else if (how !== 'nothing') await east.restart(rows);
+  if (['snapshot and own walk', 'backup', 'nothing'].includes(how)) {
     await sites.exchange();
     await east.replicator.runNow();
   }
+  west.isReachable = how !== 'snapshot while west is down';
   await east.engine.runLifecycle();
+  west.isReachable = true;
   await settle(sites);
   expect(saysEqual(await statusAt(west))).toBe(true);
   expect([await has(east, '/fixed/k'), await has(west, '/fixed/k')]).toEqual([true, true]);
 });
+
+it.each(['answers', 'is fenced', 'is unpaired'])(
+  'runs the rules of a restarted site once the other one %s',
+  async (how) => {
+    const { east, west, world, ...sites } = await withTrash();
+    west.isReachable = false;
+    world.nowMs += 3 * 86_400_000;
+    await east.restart();
+    await east.engine.runLifecycle();
+    expect(await has(east, '/fixed/k')).toBe(true);
+    if (how === 'answers') west.isReachable = true;
+    else await east.sites[how === 'is fenced' ? 'failOver' : 'unpair']({ force: true, signal });
+    await sites.exchange();
+    world.nowMs += 86_400_000;
+    await east.engine.runLifecycle();
+    expect(await has(east, '/fixed/k')).toBe(false);
+  },
+);

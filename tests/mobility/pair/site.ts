@@ -74,6 +74,14 @@ export class PairedSite implements AsyncDisposable {
     await this.#start(new Machine(this.#world, rows, this.machine.contents));
   }
 
+  /** Puts the running machine back to a snapshot of its memory. No process starts, so only the metadata can tell. */
+  revert(rows: Rows): void {
+    const live = this.machine.state.rows;
+    live.clear();
+    for (const [name, row] of rows) live.set(name, row);
+    for (const table of ['users', 'buckets', 'objects']) this.#count(table);
+  }
+
   /** Starts a copy of the store's rows and contents. Nobody calls its address. The clone of a disk has that disk's ID. */
   async copy({ isClone = false } = {}): Promise<PairedSite> {
     const copy = new PairedSite(this.#world, this.#region);

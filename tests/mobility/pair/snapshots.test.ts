@@ -1,4 +1,5 @@
 /** Tests that a site which is put back to a snapshot gets what it has lost, however soon after the snapshot that happens. */
+import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it, vi } from 'vitest';
 import { pairRow } from '../../../backend/engine/paired_buckets.ts';
 import { readProgress } from '../../../control/sites/progress.ts';
@@ -148,6 +149,35 @@ it('sends a version again if the other site goes back before the sender has its 
   expect(await has(east, '/fixed/new')).toBe(true);
 });
 
+it.each([
+  ['PUT /fixed/new', 'new'],
+  ['DELETE /fixed/k', ''],
+  ['DELETE {version}', ''],
+  ['PUT /fixed/k?tagging=', tagging],
+])('sends %s again if the running machine goes back right after its answer', async (line, body) => {
+  const sites = await withSnapshot();
+  const { east, west } = sites;
+  await west.send(line.replace('{version}', sites.version), { key, body });
+  const changed = await shownAt(west);
+  const answer = east.sites.answer.bind(east.sites);
+  let { rows } = sites;
+  let hasGoneBack = false;
+  east.sites.answer = async (call) => {
+    if (!hasGoneBack && isDeepStrictEqual(await shownAt(east), changed)) {
+      hasGoneBack = true;
+      east.revert(rows);
+    }
+    if (hasGoneBack) return answer(call);
+    const answered = await answer(call);
+    rows = new Map(east.machine.state.rows);
+    return answered;
+  };
+  await west.replicator.runNow();
+  await settle(sites);
+  expect(hasGoneBack).toBe(true);
+  expect([await shownAt(east), await shownAt(west)]).toEqual([changed, changed]);
+});
+
 it("keeps a version in the queue while the other site doesn't give its number", async () => {
   const { east, west } = await withSnapshot();
   await west.send('PUT /fixed/new', { key });
@@ -204,32 +234,35 @@ it.each([0, 1000])('notices the snapshot of a sender whose other gateway is %i m
   expect(await has(east, '/fixed/new')).toBe(true);
 });
 
-it('notices a snapshot if a question from before the transfer arrives late', async () => {
-  const sites = await twoSites();
-  const { east, west } = sites;
-  await west.send('PUT /fixed/k', { key });
-  await sites.sync();
-  const rows = new Map(east.machine.state.rows);
-  const gate = Promise.withResolvers<undefined>();
-  const entered = Promise.withResolvers<undefined>();
-  const answer = east.sites.answer.bind(east.sites);
-  east.sites.answer = async (call) => {
-    east.sites.answer = answer;
-    entered.resolve(undefined);
-    await gate.promise;
-    return east.sites.answer(call);
-  };
-  const late = west.sites.own.sequence.ask();
-  await entered.promise;
-  await west.send('PUT /fixed/new', { key });
-  await west.replicator.runNow();
-  sites.world.nowMs += 1000;
-  await east.restart(rows);
-  gate.resolve(undefined);
-  await late;
-  await settle(sites);
-  expect(await has(east, '/fixed/new')).toBe(true);
-});
+it.each(['restart', 'revert'] as const)(
+  'notices a %s if an earlier question arrives late',
+  async (goBack) => {
+    const sites = await twoSites();
+    const { east, west } = sites;
+    await west.send('PUT /fixed/k', { key });
+    await sites.sync();
+    const rows = new Map(east.machine.state.rows);
+    const gate = Promise.withResolvers<undefined>();
+    const entered = Promise.withResolvers<undefined>();
+    const answer = east.sites.answer.bind(east.sites);
+    east.sites.answer = async (call) => {
+      east.sites.answer = answer;
+      entered.resolve(undefined);
+      await gate.promise;
+      return east.sites.answer(call);
+    };
+    const late = west.sites.own.sequence.ask();
+    await entered.promise;
+    await west.send('PUT /fixed/new', { key });
+    await west.replicator.runNow();
+    sites.world.nowMs += 1000;
+    await east[goBack](rows);
+    gate.resolve(undefined);
+    await late;
+    await settle(sites);
+    expect(await has(east, '/fixed/new')).toBe(true);
+  },
+);
 
 it("doesn't call the healthy site restored after the other one is restored to an earlier pair", async () => {
   const sites = await twoSites();
