@@ -29,7 +29,7 @@ transportContract('http2 to an http3 listener', { driver: () => http2ToHttp3, se
 function datagramBytes(session: Http3ClientSession) {
   // A lost probe is noticed only when later packets arrive.
   session._eventLoop?.ping();
-  return Reflect.get(session._eventLoop?.getSessionMetrics() ?? {}, 'pmtu');
+  return Number(Reflect.get(session._eventLoop?.getSessionMetrics() ?? {}, 'pmtu'));
 }
 
 describe('http3', () => {
