@@ -2,6 +2,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
 import { Agent, request } from 'undici';
 import { expect, onTestFinished, test } from 'vitest';
@@ -29,8 +30,8 @@ const framed = {
 };
 
 test.each([
-  // Five commits of shards and one of the metadata take about 750 promises for an object of any size.
-  { backend: 'distributed', nodes: 5, databases: 1, most: 1200 },
+  // Five commits of shards and one of the metadata take about 700 promises for an object of any size.
+  { backend: 'distributed', nodes: 5, databases: 1, most: 1100 },
   { backend: 'filesystem', nodes: 0, databases: 0, most: 600 },
 ])(
   'a PUT of 4 MiB takes at most 6 body chunks and $most promises on the $backend backend',
@@ -79,17 +80,24 @@ test.each([
     };
     /** Eight clients at once, as in the benchmark, share syncs and batches. */
     const stepsOf = async (upload: typeof plain) => {
-      const before = await totals(empty);
+      const [before, startMs] = [await totals(empty), performance.now()];
       await Promise.all(
         Array.from({ length: clients }, async () => [await totals(upload), await totals(upload)]),
       );
+      const elapsedMs = performance.now() - startMs;
       const after = await totals(empty);
-      const [chunks, promises] = [after.chunks - before.chunks, after.promises - before.promises];
+      // Background jobs make about 3,000 promises a second, so on a busy machine they would decide the result.
+      await sleep(elapsedMs);
+      const background = (await totals(empty)).promises - after.promises;
+      const [chunks, promises] = [
+        after.chunks - before.chunks,
+        after.promises - before.promises - background,
+      ];
       return { chunks: chunks / (2 * clients), promises: promises / (2 * clients) };
     };
     const upTo = (limit: number) =>
       expect.toSatisfy((steps: number) => steps > 0 && steps <= limit) as unknown;
-    // Background jobs, a pause of a client, and the time until the thread for MD5 runs can only add steps.
+    // A pause of a client and the time until the thread for MD5 runs can only add steps.
     for (const upload of [plain, framed])
       await expect.poll(() => stepsOf(upload)).toEqual({ chunks: upTo(6), promises: upTo(most) });
   },
