@@ -1,5 +1,8 @@
 import type { Condition, Operation } from '../s3db/database.ts';
 
+/** Only a large body from a quick client has chunks of this size. */
+export const largeChunkBytes = 480 * 1024;
+
 /**
  * Stores the content of objects for the engine. It knows nothing of object keys or versions: content is found only by
  * its locator, and is never changed in place.

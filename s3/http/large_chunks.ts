@@ -111,7 +111,7 @@ export class LargeChunks {
     return this.#chunk;
   }
 
-  /** The memory is reserved anew for each chunk, so that uploads give it up when others need it. */
+  /** Reserves memory for one chunk at a time, so that an upload falls back to small chunks when memory gets short. */
   #beginChunk(): boolean {
     this.#release?.();
     this.#release = this.#memory.takeSpare(heldBytes);

@@ -296,7 +296,7 @@ describe('auto', () => {
     const { autoDriver: withoutHttp3 } = await import('./auto.ts');
     const logger = new RecordingLogger();
     const server = await rig.serve({ echo }, { driver: withoutHttp3, logger });
-    expect(logger.warnings).toEqual(['listening for HTTP/2 only']);
+    expect(logger.warnings).toEqual(['listening on TCP only, without HTTP/3']);
     const peer = rig.dial(server.port, { driver: withoutHttp3 });
     await peer.call('echo', {}, { deadlineMs: 60_000 });
     expect(peer.via).toBe('tls');

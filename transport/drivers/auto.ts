@@ -43,7 +43,7 @@ async function listen(...[options, accept]: Parameters<Driver['listen']>): Promi
   try {
     await loadHttp3();
   } catch (error) {
-    options.logger?.warn({ reason: messageOf(error) }, 'listening for HTTP/2 only');
+    options.logger?.warn({ reason: messageOf(error) }, 'listening on TCP only, without HTTP/3');
     return tlsDriver.listen(options, accept);
   }
   return http3Driver.listen(options, accept);

@@ -12,7 +12,7 @@ import type { CompiledModule } from '../../../base/bytes/webassembly.ts';
  * WebAssembly build of the Rust crate. All produce the same bytes. `kind` tells which one is used, so that the caller can log it.
  */
 export class CodecFactory {
-  readonly kind: 'ISA-L' | 'kernel' | 'crate';
+  readonly kind: 'kernel' | 'crate';
   readonly #modules: KernelModules | undefined;
   readonly #codecs = new Map<string, Codec>();
 
@@ -23,7 +23,7 @@ export class CodecFactory {
     this.#isal = isal;
     this.#modules = modules;
     this.#allocate = allocate;
-    this.kind = modules === undefined ? 'crate' : isal === undefined ? 'kernel' : 'ISA-L';
+    this.kind = modules === undefined ? 'crate' : 'kernel';
   }
 
   /** @throws Error when the kernel was not built (`make build`) */

@@ -1,4 +1,5 @@
 import type { Clock } from '../../../base/time/clock.ts';
+import { largeChunkBytes } from '../../data_store.ts';
 import type { WriteMemory } from './write_memory.ts';
 
 const mib = 1024 * 1024;
@@ -7,8 +8,6 @@ const maxRowBytes = 1.5 * mib;
 const maxContentBytes = 6 * mib;
 /** Share of that for a run that others follow. */
 const usualShare = 0.7;
-/** Only a quick client's upload has such chunks. */
-const largeChunkBytes = 480 * 1024;
 /** A slower client would hold the memory of a long run for long, and the steps cost little beside its waits. */
 const quickBytesPerMs = 4096;
 

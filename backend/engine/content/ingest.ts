@@ -5,7 +5,7 @@ import type { Checksum, ChecksumAlgorithm, IncomingBody } from '../../backend.ts
 import { CHECKSUM_BYTES, type Checksummer, type Checksums } from '../../content/checksums/checksums.ts';
 import type { Md5Beside } from '../../content/checksums/md5_beside.ts';
 import { sliceBytes, type Md5 } from '../../content/checksums/md5_pool.ts';
-import type { DataStore } from '../../data_store.ts';
+import { largeChunkBytes, type DataStore } from '../../data_store.ts';
 import type { VaultWritten, WrapUnder } from '../../content/frames/vault.ts';
 import type { SseRow } from '../../content/encryption/sse_row.ts';
 import type { Protection } from './protection.ts';
@@ -13,8 +13,6 @@ import { refuse, type EngineContext } from '../context.ts';
 import { maxWriteBytes } from '../../write_limits.ts';
 
 const md5Bytes = 16;
-/** A body that begins with such a chunk is large, and its client is quick. */
-const largeChunkBytes = 480 * 1024;
 
 /** Content that is durable but not yet referenced by metadata. */
 export interface IngestedContent {
