@@ -131,7 +131,9 @@ export async function confirmSent(context: EngineContext, attempt: Attempt, firs
     if (isIntact(subject, found) && (typeof found !== 'object' || !hasOtherAccess(found.headers, row)))
       return first;
   }
-  return attemptToSend(context, { ...attempt, stored: first.stored, wasSent: true });
+  const second = await attemptToSend(context, { ...attempt, stored: first.stored, wasSent: true });
+  // A client there has deleted it since, and that site sends the deletion.
+  return second.unwanted === undefined ? second : { ...first, stored: second.stored };
 }
 
 /**

@@ -20,8 +20,9 @@ const lookFirstBytes = 1024 * 1024;
 export async function sendToS3d(transfer: Transfer): Promise<string> {
   const { route, row, entry } = transfer;
   if (copyOn(route, row)?.versionId !== undefined) {
-    // The site that a replica came from is free to delete it.
-    if (!(await updateCopy(transfer)) && row.replication !== 'REPLICA') throw lostCopy(route);
+    // The site that a replica came from is free to delete it, and so is one that has just taken this change.
+    const mayBeGone = row.replication === 'REPLICA' || transfer.wasSent === true;
+    if (!(await updateCopy(transfer)) && !mayBeGone) throw lostCopy(route);
     return row.versionId;
   }
   const looksFirst =

@@ -78,8 +78,7 @@ export class OwnSite {
   readonly shared: Readonly<Record<SubjectName, SharedSubject>>;
   readonly address: AddressProof;
   readonly sequence: Sequence;
-  #greeting: { readonly atMs: number; readonly ended: Promise<void> } | undefined;
-  #hasMet = false;
+  #greeting: { readonly atMs: number; readonly isAnswered: Promise<boolean> } | undefined;
 
   constructor(options: SiteOptions) {
     const { engine, sealer } = options;
@@ -134,7 +133,6 @@ export class OwnSite {
     const hello = { orderId: pair.order.id, wantsQueue, heard: await this.sequence.heard() };
     const theirs = await this.other(pair, signal).call('hello', hello);
     await this.sequence.check(theirs.heard);
-    this.#hasMet = true;
     return theirs;
   }
 
@@ -145,18 +143,18 @@ export class OwnSite {
     if (pair === undefined) return false;
     // Only the wall clock counts the time since a snapshot of the machine's memory.
     if (this.#greeting === undefined || Math.abs(clock() - this.#greeting.atMs) > greetingMs)
-      this.#greeting = { atMs: clock(), ended: this.#greetIfThere(pair) };
-    await this.#greeting.ended;
-    // Only the other site can tell that this process has started on a snapshot. Its fence says that it may be lost for good.
-    if (!this.#hasMet && pair.order.there !== 'fenced') return true;
+      this.#greeting = { atMs: clock(), isAnswered: this.#isAnswering(pair) };
+    // Only the other site can tell that this one runs on a snapshot. Its fence says that it may be lost for good.
+    if (!(await this.#greeting.isAnswered) && pair.order.there !== 'fenced') return true;
     return this.isRestored(pair);
   }
 
-  async #greetIfThere(pair: Pair): Promise<void> {
+  async #isAnswering(pair: Pair): Promise<boolean> {
     try {
       await this.#greet(pair, { wantsQueue: false, signal: new AbortController().signal });
+      return true;
     } catch (error) {
-      if (error instanceof RemoteError) return;
+      if (error instanceof RemoteError) return false;
       this.#greeting = undefined;
       throw error;
     }

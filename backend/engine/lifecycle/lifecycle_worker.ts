@@ -7,6 +7,7 @@ import { scanPages } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { EngineJob, mayWork } from '../engine_job.ts';
 import { digestOfRules, lifecycleProgress } from './lifecycle_progress.ts';
+import { awaitsPairedSite } from '../versions/replication_queue.ts';
 import {
   dayMs,
   doLifecycleTask,
@@ -132,7 +133,9 @@ export class LifecycleWorker extends EngineJob {
         if (bucket === undefined || !hasAnyRule(bucket)) continue;
         present.add(Buffer.from(bucket.id).toString('hex'));
         const progress = await this.#dueFrom(bucket);
-        if (progress !== undefined) due.push({ name, id: bucket.id, progress });
+        // The pass would change nothing, and yet count as that of the day.
+        if (progress !== undefined && !(await awaitsPairedSite(this.#context, bucket)))
+          due.push({ name, id: bucket.id, progress });
         if (!(await mayWork(run))) return false;
       }
     }

@@ -115,7 +115,7 @@ export async function keepDeleted(context: EngineContext, target: Target, change
     return change;
   // A gateway of an earlier release would leave a newer replica below the marker.
   await context.requireFormat(5);
-  const { head, operations } = await markStandIn(context, withHead(target, change.head));
+  const { head, operations } = await markExpired(context, withHead(target, change.head), { isStandIn: true });
   return { ...change, head, operations: [...change.operations, ...operations] };
 }
 
@@ -138,10 +138,19 @@ export async function markDeleted(
     : insertVersion(context, target, { foreign, fields });
 }
 
-/** Like `markDeleted` for a rule, but the marker stands in for newer versions that are gone. It doesn't replace the current one. */
-export function markStandIn(context: EngineContext, target: Target): Promise<NewHead> {
+/**
+ * Like `markDeleted`, for what has happened at another site.
+ * @param options.atMs when a rule ran there. The marker is no older, so that its removal outranks that expiry whatever the clocks say.
+ * @param options.isStandIn whether the marker stands in for newer versions that are gone. It then doesn't replace the current one.
+ */
+export function markExpired(
+  context: EngineContext,
+  target: Target,
+  options: { readonly atMs?: number; readonly isStandIn: boolean },
+): Promise<NewHead> {
   const fields = { ...markerFields(target), ...expiryOf(currentOf(target).row) };
-  return putOnTop(context, target, { versionAt: () => fields, isNull: false, isStandIn: true });
+  const { atMs: earliestMs = 0, isStandIn } = options;
+  return putOnTop(context, target, { versionAt: () => fields, isNull: false, isStandIn, earliestMs });
 }
 
 function markerFields({ bucket }: Target): VersionFields {
@@ -167,15 +176,17 @@ async function putOnTop(
     versionAt,
     isNull,
     isStandIn = false,
+    earliestMs = 0,
   }: {
     readonly versionAt: (mtimeMs: number) => VersionFields;
     readonly isNull: boolean;
     /** Whether it is a marker in place of newer versions, whose writers may not have seen the one below. */
     readonly isStandIn?: boolean;
+    readonly earliestMs?: number;
   },
 ): Promise<NewHead> {
   const newest = headOf(target)?.row;
-  const nowMs = Math.floor(context.clock());
+  const nowMs = Math.max(Math.floor(context.clock()), earliestMs);
   const mtimeMs = newest === undefined ? nowMs : Math.max(nowMs, newest.mtimeMs + 1);
   const { id: bucketId, name: bucket } = target.bucket.row;
   const enabled = versioningOfKey(target.bucket.row, target.key) === 'Enabled' && !isNull;

@@ -97,7 +97,10 @@ function rowBelow(
   const older = below.removedAbove?.filter((one) => one.versionId !== versionId) ?? [];
   const noted =
     added.length === 0 ? undefined : { ...below, removedAbove: [...added, ...older].slice(0, maxRemoved) };
-  return isUncovered ? { ...(noted ?? below), uncoveredMs: nextMs(context, below) } : noted;
+  if (!isUncovered) return noted;
+  // The other site's clock may have dated the expiry.
+  const uncoveredMs = Math.max(nextMs(context, below), row.isExpiry === true ? row.mtimeMs + 1 : 0);
+  return { ...(noted ?? below), uncoveredMs };
 }
 
 /**

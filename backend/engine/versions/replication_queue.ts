@@ -50,18 +50,20 @@ export function holdsBackRules(copy: Copy | undefined): boolean {
   return copy?.status === 'PENDING' || (copy?.status === 'FAILED' && copy.versionId === undefined);
 }
 
+/** A restored site may have rules, tags and markers that are long gone, and what it expires is hidden at both sites. */
+export async function awaitsPairedSite({ state, pair }: EngineContext, bucket: Configured): Promise<boolean> {
+  if (!isPaired(bucket)) return false;
+  return (await state.exists('state', auditHaltedKey)) || (await pair.isBehind?.()) === true;
+}
+
 /** Returns whether the version is queued, or a running walk over the bucket may still queue it. */
 export async function awaitsReplication(
-  { state, pair }: EngineContext,
+  context: EngineContext,
   { bucket, key }: Target,
   row: VersionRow,
 ): Promise<boolean> {
-  // A restored site may have rules, tags and markers that are long gone, and what it expires is hidden at both sites.
-  if (
-    isPaired(bucket.row) &&
-    ((await state.exists('state', auditHaltedKey)) || (await pair.isBehind?.()) === true)
-  )
-    return true;
+  const { state } = context;
+  if (await awaitsPairedSite(context, bucket.row)) return true;
   for (const route of routesOf(bucket.row)) {
     const [copy, rule] = [copyOn(route, row), ruleFor(rulesOf(bucket.row, route), { key, row })];
     if (holdsBackRules(copy)) return true;

@@ -6,7 +6,7 @@ import type { EngineContext } from '../context.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { compareVersions } from '../rows/row_keys.ts';
 import type { VersionRow } from '../rows/version_row.ts';
-import { markDeleted, markStandIn } from './current_version.ts';
+import { markExpired } from './current_version.ts';
 import { queueAgain } from './deleted_versions.ts';
 import { editHistory } from './edit_history.ts';
 import { rewriteVersion } from './heads.ts';
@@ -64,8 +64,8 @@ export async function followExpiry(
     const { operations } = rewriteVersion(target, queued.row);
     return { conditions: unchanged(target), operations: [...operations, ...queued.operations] };
   }
-  if (isNamed) return markDeleted(context, target);
-  return compareVersions(row, expired) > 0 ? nothing : markStandIn(context, target);
+  if (!isNamed && compareVersions(row, expired) > 0) return nothing;
+  return markExpired(context, target, { atMs, isStandIn: !isNamed });
 }
 
 /**

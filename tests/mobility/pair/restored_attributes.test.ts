@@ -28,6 +28,18 @@ async function expectSame({ east, west }: TwoSites, line: string, { isAnonymous 
   expect(saysEqual(await statusAt(east))).toBe(true);
 }
 
+/** Acts before the sender checks its next transfer. */
+function afterNextTransfer(sender: PairedSite, act: () => Promise<unknown>) {
+  const { pair } = sender.sites.own.engine;
+  const isKept = pair.isKept!;
+  pair.isKept = async (beganMs) => {
+    pair.isKept = isKept;
+    const answer = await isKept(beganMs);
+    await act();
+    return answer;
+  };
+}
+
 describe('a change that was undone before the restore', () => {
   it.each([
     ['private', false, true],
@@ -141,6 +153,7 @@ it.each([
   ['west', 'snapshot and own walk'],
   ['west', 'snapshot while west is down'],
   ['west', 'snapshot of the memory'],
+  ['west', 'snapshot of the memory while west is down'],
   ['west', 'backup'],
   ['west', 'nothing'],
 ] as const)('keeps a version whose expiry tag %s has removed, after %s', async (at, how) => {
@@ -154,13 +167,13 @@ it.each([
   if (how === 'backup') {
     await east.restore(rows);
     await east.resume();
-  } else if (how === 'snapshot of the memory') east.revert(rows);
+  } else if (how.includes('memory')) east.revert(rows);
   else if (how !== 'nothing') await east.restart(rows);
   if (['snapshot and own walk', 'backup', 'nothing'].includes(how)) {
     await sites.exchange();
     await east.replicator.runNow();
   }
-  west.isReachable = how !== 'snapshot while west is down';
+  west.isReachable = !how.endsWith('down');
   await east.engine.runLifecycle();
   west.isReachable = true;
   await settle(sites);
@@ -169,19 +182,57 @@ it.each([
 });
 
 it.each(['answers', 'is fenced', 'is unpaired'])(
-  'runs the rules of a restarted site once the other one %s',
+  'runs the rules again once the other site %s',
   async (how) => {
     const { east, west, world, ...sites } = await withTrash();
     west.isReachable = false;
     world.nowMs += 3 * 86_400_000;
-    await east.restart();
     await east.engine.runLifecycle();
     expect(await has(east, '/fixed/k')).toBe(true);
     if (how === 'answers') west.isReachable = true;
     else await east.sites[how === 'is fenced' ? 'failOver' : 'unpair']({ force: true, signal });
     await sites.exchange();
-    world.nowMs += 86_400_000;
+    world.nowMs += 60_000;
     await east.engine.runLifecycle();
     expect(await has(east, '/fixed/k')).toBe(false);
   },
 );
+
+it("keeps an undelete that follows the other site's expiry at once, although the clock is behind", async () => {
+  const sites = await withTrash();
+  const { east, west, world } = sites;
+  world.nowMs += 3 * 86_400_000;
+  await sites.sync();
+  await west.engine.runLifecycle();
+  world.nowMs -= 2000;
+  afterNextTransfer(west, async () => {
+    const listing = String((await ok(east, 'GET /fixed?versions=')).body);
+    await ok(east, `DELETE /fixed/k?versionId=${/<DeleteMarker>.*?<VersionId>(.*?)</.exec(listing)![1]}`);
+    expect(await has(east, '/fixed/k')).toBe(true);
+  });
+  await west.replicator.runNow();
+  await sites.sync();
+  await settle(sites);
+  expect([await has(east, '/fixed/k'), await has(west, '/fixed/k')]).toEqual([true, true]);
+});
+
+it('counts a change as sent if a rule of the other site removes the version right afterwards', async () => {
+  const sites = await twoSites();
+  const { east, west, world } = sites;
+  await ok(
+    west,
+    'PUT /fixed?lifecycle=',
+    '<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Filter/><NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>',
+  );
+  const { headers } = await ok(west, 'PUT /fixed/k', 'first');
+  const first = `/fixed/k?versionId=${headers['x-amz-version-id']}`;
+  await ok(west, 'PUT /fixed/k', 'second');
+  await sites.sync();
+  world.nowMs += 3 * 86_400_000;
+  await sites.sync();
+  await ok(west, `PUT ${first}&tagging=`, tags('keep'));
+  afterNextTransfer(west, () => east.engine.runLifecycle());
+  await west.replicator.runNow();
+  expect(await has(east, first)).toBe(false);
+  expect((await statusAt(west)).there.lacks).toMatchObject({ versions: 0, failed: 0 });
+});
