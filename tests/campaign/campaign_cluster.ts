@@ -18,6 +18,8 @@ export interface CampaignOptions {
   readonly logDirectory: string;
   /** Value of `[transport] driver`. Default: `auto`. */
   readonly transport?: string;
+  /** Program of an earlier release, which some of the processes run. */
+  readonly earlierProgram?: string | undefined;
 }
 
 /** Replica of s3db. `host` is the number of its host in the network. */

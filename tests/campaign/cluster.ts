@@ -7,6 +7,7 @@
  * several real disks instead (`cluster/layouts.ts`). Clients write and read known content through all gateways, while a
  * nemesis injects one fault after another. Without `--layout`, lifecycle rules move some objects to another erasure code.
  * `--transport` chooses another driver than `auto`, and `--loss 1` loses 1% of all packets between the hosts.
+ * With `--beside 0.16.0`, one database and two nodes run that release.
  * A second store with outages of its own is the tier and the replication destination of a versioned bucket.
  *
  * At the end, every object must be correct through every gateway, every shard must be intact, and there must be no
@@ -25,6 +26,7 @@ import { z } from 'zod';
 import { installDebian } from '../e2e/programs.ts';
 import { canMountDisks } from '../harness/disks.ts';
 import { Random } from '../sim/random.ts';
+import { earlierProgram } from '../upgrade/earlier_version.ts';
 import { FarStore } from './cluster/far_store.ts';
 import { FarWorkload } from './cluster/far_workload.ts';
 import type { Fleet } from './cluster/fleet.ts';
@@ -55,6 +57,7 @@ const { values, tokens } = parseArgs({
     layout: { type: 'string' },
     only: { type: 'string' },
     transport: { type: 'string', default: 'auto' },
+    beside: { type: 'string' },
     loss: { type: 'string', default: '0' },
     artifacts: { type: 'string', default: 'artifacts/campaign' },
   },
@@ -64,6 +67,8 @@ const engine = z.enum(['s3db', 'postgres', 'patroni']).parse(values.engine);
 const layout =
   values.layout === undefined ? undefined : layouts[z.enum(['1x4', '3x4', 'zones']).parse(values.layout)];
 if (layout !== undefined && engine !== 's3db') throw new RangeError('--layout needs the engine s3db');
+if (layout !== undefined && values.beside !== undefined) throw new RangeError("--layout can't have --beside");
+const earlier = values.beside === undefined ? undefined : earlierProgram(values.beside);
 const transport = z.enum(['auto', 'tls', 'http2', 'webtransport']).parse(values.transport);
 const lossPercent = z.int().min(0).max(100).parse(Number(values.loss));
 const minutes = Number(values.minutes);
@@ -145,7 +150,7 @@ async function campaign(on: TestNetwork): Promise<object> {
   }
   const far = await FarStore.start(options);
   const fleet = await (layout === undefined
-    ? NodeFleet.start(options, engine)
+    ? NodeFleet.start({ ...options, earlierProgram: earlier }, engine)
     : HostFleet.start(options, layout));
   const wholeness = await Wholeness.open(fleet);
   const forFaults = random.fork();

@@ -1,3 +1,4 @@
+import { readFile, writeFile } from 'node:fs/promises';
 import { DatabaseClient } from '../../../s3db/client/client.ts';
 import type { Database } from '../../../s3db/database.ts';
 import { s3dOutput } from '../../harness/run_s3d.ts';
@@ -5,6 +6,8 @@ import type { Place, Tolerance } from './protection.ts';
 import { S3Caller, type S3Answer } from '../../harness/s3_caller.ts';
 import { CampaignCluster, dbKeys, region, type Replica } from '../campaign_cluster.ts';
 import { testGateways } from '../../harness/test_config.ts';
+
+const ofEarlierRelease = ['db-1', 'node-1', 'node-3'];
 
 const keys = {
   accessKeyId: 'AKIACAMPAIGN00000001',
@@ -119,7 +122,22 @@ export abstract class Fleet extends CampaignCluster {
     if (options.preload !== undefined)
       env['NODE_OPTIONS'] = `${env['NODE_OPTIONS'] ?? ''} --import=${options.preload}`;
     const prefix = this.options.network.prefix(options.host, 'shared mounts');
-    await this.startProcess(name, { prefix, args: options.args, env, readyMs: 180_000 });
+    const launch = (await this.#earlierLaunch(name, options.args)) ?? { args: options.args };
+    await this.startProcess(name, { prefix, env, readyMs: 180_000, ...launch });
+  }
+
+  /** Returns how a process starts if it runs the earlier release. That may lack the driver `tls`, so it gets `auto`. */
+  async #earlierLaunch(
+    name: string,
+    args: readonly string[],
+  ): Promise<{ readonly command: string; readonly args: readonly string[] } | undefined> {
+    const { earlierProgram: command } = this.options;
+    if (command === undefined || !ofEarlierRelease.includes(name)) return undefined;
+    const at = args.indexOf('-config') + 1;
+    const config = await readFile(args[at] ?? '', 'utf8');
+    const file = this.configFile(`earlier-${name}`);
+    await writeFile(file, config.replace('driver = "tls"', 'driver = "auto"'));
+    return { command, args: args.with(at, file) };
   }
 
   /** Runs a subcommand of s3d on a host. */
