@@ -17,6 +17,11 @@ export class DataGatherer {
   #sinceMs = 0;
   #isBetweenFrames = true;
 
+  /** Whether it copies the next part. */
+  get isGathering(): boolean {
+    return this.#buffer !== undefined;
+  }
+
   /**
    * Returns the bytes to pass on, or undefined while it holds them.
    * @param leftBytes number of the frame's bytes that follow this part

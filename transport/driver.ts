@@ -139,6 +139,8 @@ export interface ByteStream {
 
 export interface ByteStreamEvents {
   onData(chunk: Buffer): void;
+  /** Returns whether `onData` would keep no view of the next chunk, if that has this size. The stream may then reuse its memory. */
+  copies?(sizeBytes: number): boolean;
   onDrain(): void;
   /** Called once, however the stream ends. No other event follows. */
   onClose(error: Error | undefined): void;

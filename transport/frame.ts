@@ -183,6 +183,11 @@ export class FrameParser {
     this.#assembly = empty;
   }
 
+  /** Returns whether `push` would keep no view of the next chunk, if that has this size. */
+  copies(sizeBytes: number): boolean {
+    return this.#gatherer?.isGathering === true && sizeBytes <= this.#left;
+  }
+
   push(chunk: Buffer): void {
     let offset = 0;
     while (!this.#stopped) {

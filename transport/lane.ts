@@ -112,6 +112,7 @@ export class Lane {
     });
     stream.start({
       onData: (chunk) => this.#onChunk(chunk),
+      copies: (sizeBytes) => this.#parser.copies(sizeBytes),
       onDrain: () => {
         // While more data waits, the stream has room only because the other side has received some. On a slow link, that
         // can be the only sign of life for a while, because heartbeats wait behind the data.

@@ -1,5 +1,5 @@
 /**
- * Reads a request's body from the socket into given memory. Node's HTTP parser would allocate a buffer for each 16 KiB.
+ * Reads from sockets into given memory. Node.js would allocate a buffer for each 16 KiB.
  * This uses private fields; see docs/internals/private-interfaces.md. Nothing is read this way before a self-test has passed.
  */
 import { randomUUID } from 'node:crypto';
@@ -45,6 +45,8 @@ const maxUsesOfSocket = 1024;
 const uses = new WeakMap<Socket, number>();
 /** Takes what is read if somebody detaches the parser later, as node:http does before it closes a connection. */
 const nowhere = new Uint8Array(4096);
+/** It holds one record of TLS, and all sockets of the thread share it. */
+const transient = Buffer.allocUnsafeSlow(16 * 1024);
 const selfTestMs = 5000;
 
 let isEnabled = false;
@@ -69,6 +71,23 @@ export function readDirectly(
   sink: BodySink,
 ): (() => void) | undefined {
   return isEnabled ? divert(incoming, leftBytes, sink) : undefined;
+}
+
+/**
+ * Passes all further bytes of a flowing socket to `onBytes` in place of the event `data`, unless direct reads are off. The bytes
+ * are valid only during the call. This is the option `onread`, which an accepted socket lacks.
+ */
+export async function readTransiently(socket: Socket, onBytes: (bytes: Buffer) => void): Promise<void> {
+  if ((await enableDirectReads()) !== 'on') return;
+  await setImmediate();
+  const fields = socket as unknown as SocketInternals;
+  const { _handle: handle } = fields;
+  // Bytes that wait in the stream would be overtaken.
+  if (handle === undefined || handle === null || socket.destroyed || socket.readableLength > 0) return;
+  fields[kCallback] = (count: number): void =>
+    onBytes(count === transient.length ? transient : transient.subarray(0, count));
+  fields[kBuffer] = transient;
+  handle.useUserBuffer(transient);
 }
 
 function divert(incoming: IncomingMessage, leftBytes: number, sink: BodySink): (() => void) | undefined {

@@ -133,6 +133,7 @@ function meteredStream(stream: ByteStream, link: Link): ByteStream {
           link.receivedBytes += chunk.length;
           events.onData(chunk);
         },
+        copies: (sizeBytes) => events.copies?.(sizeBytes) === true,
         onDrain: () => events.onDrain(),
         onClose: (error) => events.onClose(error),
       }),

@@ -1,4 +1,4 @@
-import type { Buffer } from 'node:buffer';
+import { Buffer } from 'node:buffer';
 import type { Duplex } from 'node:stream';
 import type { ByteStream, ByteStreamEvents } from '../driver.ts';
 
@@ -35,9 +35,7 @@ export class DuplexByteStream implements ByteStream {
       setImmediate(() => events.onClose(this.#error));
       return;
     }
-    this.#duplex.on('data', (chunk: Buffer) => {
-      if (!this.#closed) events.onData(chunk);
-    });
+    this.#duplex.on('data', (chunk: Buffer) => this.received(chunk));
     this.#duplex.on('drain', () => this.drained());
     this.#duplex.on('end', () => this.destroy());
     this.#duplex.resume();
@@ -50,6 +48,15 @@ export class DuplexByteStream implements ByteStream {
 
   protected send(chunk: Uint8Array): boolean {
     return this.#duplex.write(chunk);
+  }
+
+  protected received(chunk: Buffer): void {
+    if (!this.#closed) this.#events?.onData(chunk);
+  }
+
+  /** Like `received`, for bytes that are valid only during the call. */
+  protected receivedTransient(bytes: Buffer): void {
+    this.received(this.#events?.copies?.(bytes.length) === true ? bytes : Buffer.from(bytes));
   }
 
   protected drained(): void {

@@ -3,10 +3,12 @@ import { once } from 'node:events';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
+import { native } from '../../base/runtime/native.ts';
 import { transportContract } from '../../tests/contract/transport.ts';
 import type { Driver } from '../driver.ts';
+import { FrameParser } from '../frame.ts';
 import { mib } from '../limits.ts';
 import { list } from '../testing/bodies.ts';
 import { authority, certificate, echo, host, Rig, sink } from '../testing/rig.ts';
@@ -37,6 +39,38 @@ describe('tls', () => {
     ['webtransport', 'http2'],
   ] as const)('reaches a listener of %s over %s', async (driver, via) => {
     expect(await callVia((await rig.serve({ echo }, { driver })).port)).toBe(via);
+  });
+
+  it.runIf(native)('keeps bodies apart although all its sockets read into the same memory', async () => {
+    const copies = vi.spyOn(FrameParser.prototype, 'copies');
+    onTestFinished(() => copies.mockRestore());
+    const mirror: Handler = async ({ body }) => ({ body });
+    const { port } = await rig.serve({ mirror, sink });
+    const peers = [rig.dial(port), rig.dial(port)];
+    // A socket changes over some time after its first full record.
+    await expect
+      .poll(async () => {
+        for (const peer of peers)
+          await peer.call('sink', { body: list([Buffer.alloc(mib)]) }, { lane: 'bulk', deadlineMs: 60_000 });
+        return copies.mock.calls.length;
+      })
+      .toBeGreaterThan(0);
+    const sizes = [1, 16_372, 16_384, 32_767, 32_768, 65_537, mib - 1, 3 * mib + 5];
+    await Promise.all(
+      peers.flatMap((peer) =>
+        sizes.map(async (sizeBytes) => {
+          const sent = Array.from({ length: 3 }, () => randomBytes(sizeBytes));
+          const { body } = await peer.call(
+            'mirror',
+            { body: list(sent) },
+            { lane: 'bulk', deadlineMs: 60_000 },
+          );
+          // The parts are kept as they came, so one that the next read overwrites shows.
+          expect(Buffer.concat(await Array.fromAsync(body)).equals(Buffer.concat(sent))).toBe(true);
+        }),
+      ),
+    );
+    expect(new Set(copies.mock.results.map(({ value }) => value as unknown))).toEqual(new Set([true, false]));
   });
 
   it('reaches a listener of an earlier release over HTTP/2', async () => {

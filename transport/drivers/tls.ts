@@ -3,6 +3,7 @@ import { Buffer } from 'node:buffer';
 import { once } from 'node:events';
 import type { Http2SecureServer } from 'node:http2';
 import { connect as connectTls, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
+import { readTransiently } from '../../base/runtime/direct_reads.ts';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import type { AcceptStream, ByteStream, Connection, DriverConnectOptions } from '../driver.ts';
 import { TransportError } from '../errors.ts';
@@ -16,6 +17,8 @@ const greeting = Buffer.from('s3d/lane/1\n');
 const ciphers = 'TLS_AES_128_GCM_SHA256';
 /** Node.js encrypts a whole write before it sends any of it. This much stays in the processor's cache. */
 const sliceBytes = 256 * kib;
+/** Size of a full record of TLS. */
+const recordBytes = 16 * kib;
 
 /**
  * Makes an HTTP/2 server take the connections that name no application protocol as lanes.
@@ -138,10 +141,20 @@ class TlsByteStream extends DuplexByteStream {
   #isSending = false;
   #isEnding = false;
   #owesDrain = false;
+  #isBulky = false;
 
   constructor(socket: TLSSocket) {
     super(socket, () => socket.destroy(), bindingOfSocket(socket));
     this.socket = socket.setNoDelay();
+  }
+
+  protected override received(chunk: Buffer): void {
+    super.received(chunk);
+    if (this.#isBulky || chunk.length < recordBytes) return;
+    this.#isBulky = true;
+    readTransiently(this.socket, (bytes) => this.receivedTransient(bytes)).catch((error: unknown) =>
+      this.socket.destroy(new Error("the socket can't be read directly", { cause: error })),
+    );
   }
 
   protected override send(chunk: Uint8Array): boolean {
