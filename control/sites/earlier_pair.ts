@@ -1,5 +1,7 @@
 /** Handles the ledgers of an earlier pair when two sites are paired. */
 import { pairRow } from '../../backend/engine/paired_buckets.ts';
+import { arrayOf, mapOf, text } from '../../backend/state/fields.ts';
+import { defineRow } from '../../backend/state/row.ts';
 import type { OwnSite } from './own_site.ts';
 import type { AnswerOf } from './protocol.ts';
 
@@ -9,6 +11,14 @@ export type Past = AnswerOf<'past'>;
 const maxRevoked = 10_000;
 /** These restrict, so it does no harm if they come back. */
 const restrictions = ['disabled', 'boundary'];
+
+/** The revocations of the ledgers that pairings have ended. A backup of the other site may be from before them. */
+export const forgottenRow = defineRow({
+  key: 'site:forgotten',
+  kind: 'revocations of earlier pairs',
+  version: 1,
+  fields: { facts: arrayOf(mapOf({ name: text, fact: text })) },
+});
 
 /** Returns whether this site has left a pair, and what its identities have lost since they were last shared. */
 export async function readPast({ engine, shared }: OwnSite): Promise<Past> {
@@ -27,7 +37,15 @@ export async function readPast({ engine, shared }: OwnSite): Promise<Past> {
     );
     return values === undefined ? [] : facts.map((fact): [string, string] => [name, fact]);
   });
-  return { hasEnded, revoked: revoked.slice(0, maxRevoked) };
+  const forgotten = ((await forgottenRow.read(engine.state))?.facts ?? []).flatMap(
+    ({ name, fact }): [string, string][] => {
+      const values = found.get(name)?.values;
+      // If the present ledger knows the fact, it has been granted again since.
+      const isKnown = fact in (views.identities.entries.get(name)?.entry ?? {});
+      return values === undefined || values[fact] !== undefined || isKnown ? [] : [[name, fact]];
+    },
+  );
+  return { hasEnded, revoked: revoked.slice(0, maxRevoked), forgotten };
 }
 
 /**
@@ -45,8 +63,11 @@ export async function stillGranted({ shared }: OwnSite, revoked: Past['revoked']
 }
 
 /** Replaces the ledgers by ones that have only what exists. Whatever is revoked from now on counts for the new pair. */
-export async function forgetPast({ shared }: OwnSite, signal: AbortSignal): Promise<void> {
-  for (const one of Object.values(shared)) {
+export async function forgetPast(site: OwnSite, signal: AbortSignal): Promise<void> {
+  const { revoked, forgotten = [] } = await readPast(site);
+  const facts = [...revoked, ...forgotten].slice(0, maxRevoked).map(([name, fact]) => ({ name, fact }));
+  if (facts.length > 0) await forgottenRow.write(site.engine.state, { facts });
+  for (const one of Object.values(site.shared)) {
     await one.ledger.clear();
     await one.scan({ agreedMs: 0, signal });
   }

@@ -182,10 +182,14 @@ export class Pairing {
     });
     if (theirs === undefined) await this.#requireNoPast(before, signal);
     const ours = await readPast(this.#site);
-    if (theirs === undefined || (!ours.hasEnded && !theirs.hasEnded)) return { isNew: false, revoked: [] };
+    // A site that was restored to an earlier pair doesn't know that this pair has ended, and no ledger has these any more.
+    requireNone(await stillGranted(this.#site, theirs?.forgotten ?? []));
+    const { forgotten = [] } = ours;
+    if (theirs === undefined || (!ours.hasEnded && !theirs.hasEnded))
+      return { isNew: false, revoked: forgotten };
     await this.#site.engine.requireFormat(13);
     requireNone(await stillGranted(this.#site, theirs.revoked));
-    return { isNew: true, revoked: ours.revoked };
+    return { isNew: true, revoked: [...ours.revoked, ...forgotten] };
   }
 
   /** An earlier release keeps its ledgers, and would pass on all that was deleted there since the last pair ended. */

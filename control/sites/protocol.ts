@@ -129,7 +129,10 @@ export const calls = {
     }),
   },
   /** An administrator signs it before `join`. It changes nothing. */
-  past: { body: z.object({}), answer: z.object({ hasEnded: z.boolean(), revoked }) },
+  past: {
+    body: z.object({}),
+    answer: z.object({ hasEnded: z.boolean(), revoked, forgotten: revoked.optional() }),
+  },
   /** Asks whether the caller may show a version that it has yet to get. The S3 API of the callee passes this on. */
   admits: {
     body: z.object({ bucket: text }),

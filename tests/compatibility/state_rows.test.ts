@@ -8,6 +8,7 @@ import { UsedKeys } from '../../control/apply/used_keys.ts';
 import type { Declaration } from '../../control/apply/declaration.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import { heardRow, sequenceRow } from '../../control/sites/sequence.ts';
+import { forgottenRow } from '../../control/sites/earlier_pair.ts';
 import { challengeRow } from '../../control/sites/address_proof.ts';
 import { progressRow as pairProgressRow } from '../../control/sites/progress.ts';
 import { placeRow } from '../../backend/engine/place.ts';
@@ -923,6 +924,7 @@ describe('rows of paired sites', () => {
     'sequence number of a site': { number: 7 },
     'sequence number of a site that has gone back': { number: 7, endedLifeMs: timeMs },
   });
+  testCodec(forgottenRow, { 'revocations of earlier pairs': { facts: [{ name: 'u', fact: 'f' }] } });
   testCodec(heardRow, { 'sequence number of the other site': { number: 7 } });
   const life = { sinceMs: timeMs, untilMs: timeMs };
   testCodec(pairProgressRow, {

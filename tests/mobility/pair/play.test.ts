@@ -19,6 +19,22 @@ async function keepsAllPromises(...steps: Step[]) {
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 }
 
+it('keeps a revocation if the other site is restored to the pair before this one', () =>
+  keepsAllPromises(
+    { at, do: 'create', name: 'u1', says: allows },
+    { at, do: 'create', name: 'g1', says: allows },
+    hold('g1'),
+    ...pair,
+    { at: 'west', do: 'backup' },
+    hold('g1', false),
+    inWest(sync),
+    { at: 'west', do: 'unpair', force: true },
+    { at, do: 'exchange' },
+    { at: 'west', do: 'exchange' },
+    { at: 'west', do: 'pair' },
+    { at: 'west', do: 'restore' },
+  ));
+
 it("doesn't take the deletion of one site's `null` version for that of the other's", () =>
   keepsAllPromises({ at, do: 'put', bucket: 'fixed' }, inWest({ at, do: 'put', bucket: 'fixed' }), ...pair));
 
