@@ -51,7 +51,7 @@ export interface EngineContext {
     /** Says whether the paired site answers, and a change of this time wasn't made at a clone of this store. */
     isReal?: ((changedMs: number) => Promise<boolean>) | undefined;
     /** Says whether neither site can lose a finished transfer unnoticed any more. It began at this monotonic time. */
-    isKept?: ((beganMs: number) => Promise<boolean>) | undefined;
+    isKept?: ((beganMs: number, receipts: readonly number[]) => Promise<boolean>) | undefined;
     /** Says whether this site may have gone back to a backup or a snapshot, and may lack what has changed since. */
     isBehind?: (() => Promise<boolean>) | undefined;
   };

@@ -3,10 +3,9 @@ import { essential } from '../../s3db/database.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
 import type { Admission } from '../engine/other_site.ts';
-import { isOfWalk, queueEntries, type Failure, type QueueEntry } from '../engine/rows/replication_rows.ts';
+import { queueEntries, type Failure, type QueueEntry } from '../engine/rows/replication_rows.ts';
 import type { ContentRow } from '../engine/rows/content_row.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
-import { lastChangeMs } from '../engine/versions/attributes.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
 import { headOf } from '../engine/versions/targets.ts';
 import { KeyRefusedError } from '../content/encryption/errors.ts';
@@ -14,14 +13,14 @@ import { ContentMismatchError, ContentMissingError } from '../data_store.ts';
 import { RemoteError, type RemoteVersion } from '../remotes/remote.ts';
 import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import { unchanged, type Row } from '../state/state_rows.ts';
-import { ConflictError, findCopy, isIntact, type Destination } from './destination.ts';
+import { ConflictError, type Destination } from './destination.ts';
 import type { Result } from './attempt_result.ts';
 import { isUnwanted } from './follow_deletion.ts';
 import type { LocalVersion } from './local_versions.ts';
+import type { Receipts } from './receipts.ts';
 import { isReplacedBy, withExposure } from './refused_change.ts';
 import { sendToOther } from './send_to_other.ts';
 import { sendToS3d } from './send_to_s3d.ts';
-import { hasOtherAccess } from './site_protocol.ts';
 import { abortLeftover, type Transfer } from './upload.ts';
 import { checkTaken, CustomerKeyError } from './send_ciphertext.ts';
 
@@ -37,7 +36,7 @@ export interface Attempt extends Admission {
   readonly destination: Destination | RemoteError;
   readonly epoch: string;
   readonly signal: AbortSignal;
-  readonly wasSent?: true;
+  readonly receipts: Receipts;
 }
 
 /** Returns whether the entry's backoff has ended. */
@@ -81,7 +80,7 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
       isToSite: isPaired(local.bucket.row),
       terms: attempt.terms,
       isProbe: attempt.restoreMs !== undefined && destination.takesNotices,
-      wasSent: attempt.wasSent === true,
+      receipts: attempt.receipts,
       content,
       entry,
       remember,
@@ -111,29 +110,6 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
     if (probed.unwanted !== undefined) return probed;
     return { stored, failure: { ...failure, ...(probed.failure !== undefined && { isUndecided: true }) } };
   }
-}
-
-/** Returns `first` if a HEAD shows that the other site has all of the version. Otherwise, it repeats the attempt. */
-export async function confirmSent(context: EngineContext, attempt: Attempt, first: Result): Promise<Result> {
-  const { route, local, destination, signal } = attempt;
-  const { row } = local.version;
-  const entry = queueEntries.decode(first.stored.value);
-  // A HEAD shows neither the history of changes nor whether the version is current.
-  const isAsWritten =
-    lastChangeMs(row) === 0 && row.withdrawn === undefined && (entry.isRepeat !== true || isOfWalk(entry));
-  if (isAsWritten && !(destination instanceof RemoteError)) {
-    const subject = { ...destination, context, route, key: local.key, row, signal };
-    const found = await findCopy(subject).catch((error: unknown) => {
-      // The attempt below reports it.
-      if (error instanceof RemoteError) return undefined;
-      throw error;
-    });
-    if (isIntact(subject, found) && (typeof found !== 'object' || !hasOtherAccess(found.headers, row)))
-      return first;
-  }
-  const second = await attemptToSend(context, { ...attempt, stored: first.stored, wasSent: true });
-  // A client there has deleted it since, and that site sends the deletion.
-  return second.unwanted === undefined ? second : { ...first, stored: second.stored };
 }
 
 /**
@@ -174,7 +150,7 @@ async function contentToSend(context: EngineContext, row: VersionRow): Promise<C
 
 export function failureOf(
   error: unknown,
-  { stored, destination, epoch }: Omit<Attempt, 'local'>,
+  { stored, destination, epoch }: Pick<Attempt, 'stored' | 'destination' | 'epoch'>,
 ): Omit<Failure, 'atMs'> {
   const isLeftOut = isUnreadable(error) || error instanceof ConflictError;
   // As an outage, each version under a revoked key would pause the route for all others.

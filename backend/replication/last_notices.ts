@@ -5,6 +5,7 @@ import { findBucket } from '../engine/read_bucket.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import type { Route } from '../replication_configuration.ts';
 import { deletionQueryId, encodeDeletion, NOTICES_HEADER, PROBE_HEADER } from './protocol.ts';
+import { Receipts } from './receipts.ts';
 import { outlastsBucket, withdrawExpired, type DeletionEntry } from './send_deletion.ts';
 
 /**
@@ -34,7 +35,7 @@ export async function sendLastNotice(
     const probe = { query: { versioning: '' }, headers: { [PROBE_HEADER]: '1' }, signal };
     const { headers } = await remote.send({ method: 'GET', ...probe });
     if (!(NOTICES_HEADER in headers && (await hasFormat(context, 13)))) return true;
-    await withdrawExpired(context, { remote }, { route, entry, signal });
+    await withdrawExpired(context, { remote }, { route, entry, receipts: new Receipts(), signal });
     await remote.delete({
       key,
       versionId: deletionQueryId(versionId),

@@ -109,11 +109,11 @@ export function decodeDeletion(text: string): DeletedVersion | undefined {
   const fields = new URLSearchParams(text);
   const notice = notices.find((known) => known === fields.get('deleted'));
   if (notice === undefined && fields.get('deleted') !== 'true') return undefined;
-  const { versionId, mtimeMs, etag, isImported } = decodeReplica(text);
+  const { versionId, mtimeMs, etag, isImported, receipt } = decodeReplica(text);
   return {
     ...{ versionId, mtimeMs, etag: etag ?? refuseField('etag') },
     ...given({ isImported, notice, revivedMs: numberOf(fields, 'revived'), atMs: numberOf(fields, 'at') }),
-    ...given({ terms: fields.get('terms')?.split(',') }),
+    ...given({ terms: fields.get('terms')?.split(','), receipt }),
     ...(fields.get('newest') === 'true' && { wasNewest: true }),
   };
 }
@@ -144,6 +144,7 @@ export function decodeReplica(text: string): ForeignVersion {
     ...(fields.get('imported') === 'true' ? { isImported: true } : {}),
     ...given({
       sequence: numberOf(fields, 'sequence'),
+      receipt: numberOf(fields, 'receipt'),
       etag: fields.get('etag') ?? undefined,
       standing: (['current', 'overtaken'] as const).find((known) => known === fields.get('standing')),
       lock: lockOf(fields),

@@ -22,13 +22,14 @@ import { RemoteError } from '../remotes/remote.ts';
 import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import { scanPages, type Row } from '../state/state_rows.ts';
-import { attemptToSend, confirmSent, isDue, messageOf } from './attempt.ts';
+import { attemptToSend, isDue, messageOf } from './attempt.ts';
 import type { Result } from './attempt_result.ts';
 import { backfillKeyNow, backfillPage } from './backfill.ts';
 import type { ClientPriority } from './client_priority.ts';
 import { addWitness, recognizeDestination, type KnownDestination } from './identity.ts';
 import { sendLastNotice } from './last_notices.ts';
 import { asStore } from './local_versions.ts';
+import { Receipts } from './receipts.ts';
 import { recheckPage } from './recheck.ts';
 import { isWanted, Results, versionOfEntry } from './results.ts';
 import { handOver } from './newer_side.ts';
@@ -68,12 +69,6 @@ interface RouteSenderOptions {
   readonly priority: ClientPriority;
   readonly onSent: (sizeBytes: number) => void;
   readonly onError: (error: unknown) => void;
-}
-
-interface Steps {
-  readonly send: () => Promise<Result>;
-  /** Returns `first` itself if it has seen that the other site has the change. */
-  readonly repeat: (first: Result) => Promise<Result>;
 }
 
 /** The place of an entry among those of its key. */
@@ -354,10 +349,9 @@ export class RouteSender {
     const admission = await this.#admission(local.bucket.row, { entry, turn, row: local.version.row });
     if (admission === undefined) return 'held';
     const attempt = { ...admission, route, stored, local, destination, epoch, signal };
-    const result = await this.#transfer(local.bucket.row, {
-      send: () => attemptToSend(context, attempt),
-      repeat: (first) => confirmSent(context, attempt, first),
-    });
+    const result = await this.#transfer(local.bucket.row, (receipts) =>
+      attemptToSend(context, { ...attempt, receipts }),
+    );
     if (result === undefined) return 'held';
     if (result.checkedRestoreMs !== undefined) return this.#noteCheck(result);
     const { failure, sent } = result;
@@ -393,9 +387,9 @@ export class RouteSender {
     const admission = await this.#admission(source, { entry, turn });
     if (admission === undefined) return 'held';
     const attempt = { ...admission, route, stored, destination, epoch, signal: this.#stop.signal };
-    const send = (): Promise<Result> =>
-      attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
-    const result = await this.#transfer(source, { send, repeat: send });
+    const result = await this.#transfer(source, (receipts) =>
+      attemptToDelete(context, { ...attempt, receipts, entry: asSent(entry, source, route) }),
+    );
     if (result === undefined) return 'held';
     if (result.checkedRestoreMs !== undefined) return this.#noteCheck(result);
     this.#count(entry, result.failure);
@@ -404,20 +398,24 @@ export class RouteSender {
   }
 
   /** Returns undefined as long as a snapshot of either paired site could lack the entry unnoticed. */
-  async #transfer(bucket: Bucket, { send, repeat }: Steps): Promise<Result | undefined> {
+  async #transfer(
+    bucket: Bucket,
+    send: (receipts: Receipts) => Promise<Result>,
+  ): Promise<Result | undefined> {
     const { pair, monotonicMs } = this.#context;
     const { isKept } = pair;
     const beganMs = monotonicMs();
-    const first = await send();
+    const receipts = new Receipts();
+    const first = await send(receipts);
     if (isKept === undefined || !isPaired(bucket) || first.failure !== undefined) return first;
     this.#arrived++;
     this.#options.lanes.freed.wakeAll();
     try {
-      if (!(await isKept(beganMs))) return undefined;
-      if (first.sent === undefined && first.isDeleted !== true) return first;
-      // A running machine may have gone back to a snapshot of its memory between the transfer and that word.
-      const second = await repeat(first);
-      return second === first || second.failure !== undefined || (await isKept(beganMs)) ? second : undefined;
+      if (!(await isKept(beganMs, receipts.numbers))) return undefined;
+      if (first.sent === undefined || receipts.numbers.length > 0) return first;
+      // The other site needed no write. That counts only if it is still so after its word.
+      const second = await send(receipts);
+      return receipts.numbers.length === 0 ? second : undefined;
     } finally {
       this.#arrived--;
     }

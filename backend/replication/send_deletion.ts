@@ -129,8 +129,9 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
 export async function withdrawExpired(
   context: EngineContext,
   { remote }: Pick<Destination, 'remote'>,
-  { route, entry: { key, versionId, deletion }, signal }: Pick<DeletionAttempt, 'route' | 'entry' | 'signal'>,
+  { route, entry, receipts, signal }: Pick<DeletionAttempt, 'route' | 'entry' | 'receipts' | 'signal'>,
 ): Promise<void> {
+  const { key, versionId, deletion } = entry;
   if (deletion.wasNewest !== true) return;
   const { versions } = await remote.listVersions({ prefix: key, maxKeys: maxUncovered, signal });
   const history = versions.filter((version) => version.key === key);
@@ -140,25 +141,30 @@ export async function withdrawExpired(
     if (record?.by !== 'rule' || !isAbout(record, below) || record.atMs < (await pairBeganMs(context.state)))
       return;
     if ((await findLocal(context, { bucket: route.bucket, ...below })) !== undefined) return;
-    const headers = encodeDeletion({
+    const notice = encodeDeletion({
       ...below,
       notice: 'withdrawn',
       ...given({ revivedMs: record.revivedMs }),
     });
-    await remote.delete({ key, versionId: deletionQueryId(below.versionId), headers, signal });
+    await receipts.write(notice, (headers) =>
+      remote.delete({ key, versionId: deletionQueryId(below.versionId), headers, signal }),
+    );
   }
 }
 
-async function deleteCopy({ remote }: Destination, { entry, terms, signal }: DeletionAttempt): Promise<void> {
+async function deleteCopy(
+  { remote }: Destination,
+  { entry, terms, receipts, signal }: DeletionAttempt,
+): Promise<void> {
   const { key, versionId, deletion } = entry;
   const { mtimeMs, etag, isImported, releasedMs } = deletion;
   const version = { versionId, mtimeMs, etag, ...given({ isImported }) };
   const send = async (): Promise<void> => {
     const name = { key, versionId: deletionQueryId(versionId), signal };
-    const { headers } = await remote.delete({
-      ...name,
-      headers: encodeDeletion({ ...deletion, versionId, ...given({ terms }) }),
-    });
+    const { headers } = await receipts.write(
+      encodeDeletion({ ...deletion, versionId, ...given({ terms }) }),
+      (headers) => remote.delete({ ...name, headers }),
+    );
     if (headers[DELETIONS_HEADER] === undefined) throw unfit("the destination didn't confirm it");
   };
   try {

@@ -20,13 +20,11 @@ const lookFirstBytes = 1024 * 1024;
 export async function sendToS3d(transfer: Transfer): Promise<string> {
   const { route, row, entry } = transfer;
   if (copyOn(route, row)?.versionId !== undefined) {
-    // The site that a replica came from is free to delete it, and so is one that has just taken this change.
-    const mayBeGone = row.replication === 'REPLICA' || transfer.wasSent === true;
-    if (!(await updateCopy(transfer)) && !mayBeGone) throw lostCopy(route);
+    // The site that a replica came from is free to delete it.
+    if (!(await updateCopy(transfer)) && row.replication !== 'REPLICA') throw lostCopy(route);
     return row.versionId;
   }
   const looksFirst =
-    transfer.wasSent === true ||
     entry.failure !== undefined ||
     (transfer.isToSite && entry.isRepeat === true && !isOfWalk(entry)) ||
     row.sizeBytes > lookFirstBytes;
@@ -45,10 +43,10 @@ async function createCopy(transfer: Transfer): Promise<void> {
   if (transfer.isProbe === true && row.deleteMarker !== true) return probe(transfer);
   const standing = await standingOf(transfer);
   if (transfer.takesNotices && standing !== 'current') await requireSuccessor(transfer);
-  const headers = { ...encodeReplica({ ...row, standing }), ...originalOf(transfer) };
-  const { versionId = 'null' } = await (row.deleteMarker === true
-    ? remote.delete({ key, headers, signal })
-    : upload(transfer, { headers }));
+  const replica = { ...encodeReplica({ ...row, standing }), ...originalOf(transfer) };
+  const { versionId = 'null' } = await transfer.receipts.write(replica, (headers) =>
+    row.deleteMarker === true ? remote.delete({ key, headers, signal }) : upload(transfer, { headers }),
+  );
   if (versionId !== row.versionId) {
     throw unfit("the destination didn't keep the version's ID; upgrade all of its gateways");
   }
@@ -100,8 +98,10 @@ async function sendAttributes(
 ): Promise<void> {
   const { context, remote, key, row, signal } = transfer;
   const send = (changes: Pick<VersionRow, 'lock' | 'changedMs'>): Promise<unknown> => {
-    const headers = { ...encodeReplica({ ...row, ...changes, standing }), ...originalOf(transfer) };
-    return remote.putTags({ key, versionId: row.versionId, signal, tags: row.tags ?? new Map(), headers });
+    const replica = { ...encodeReplica({ ...row, ...changes, standing }), ...originalOf(transfer) };
+    return transfer.receipts.write(replica, (headers) =>
+      remote.putTags({ key, versionId: row.versionId, signal, tags: row.tags ?? new Map(), headers }),
+    );
   };
   const ours = inForce(context, row.lock?.retention);
   const { retention: changedMs = 0, ...otherTimes } = row.changedMs ?? {};

@@ -17,6 +17,7 @@ import { retrying } from '../remotes/retry.ts';
 import type { ReplicationRule, Route } from '../replication_configuration.ts';
 import type { Destination, Subject } from './destination.ts';
 import { asStore, findLocal, type KeyVersion } from './local_versions.ts';
+import type { Receipts } from './receipts.ts';
 import { maxSinglePutBytes } from '../write_limits.ts';
 import { keyCheckHeaders } from './ciphertext_protocol.ts';
 import { ciphertextToSend } from './send_ciphertext.ts';
@@ -40,8 +41,7 @@ export interface Transfer extends KeyVersion, Destination {
   readonly terms?: readonly string[] | undefined;
   /** Whether that site is only asked if it has deleted the version, and gets no bytes. */
   readonly isProbe?: boolean;
-  /** Whether an attempt has just succeeded, so that the destination most likely has the bytes. */
-  readonly wasSent?: boolean;
+  readonly receipts: Receipts;
   /** Undefined for a delete marker. */
   readonly content: ContentRow | undefined;
   /** The entry as it was before this attempt. */

@@ -82,6 +82,8 @@ export interface ForeignVersion extends VersionIdentity {
   readonly changedMs?: ChangeTimes;
   /** Present if the other site of a pair sends the replica. None of the bucket's defaults applies to it then. */
   readonly original?: Original;
+  /** Number that the other site of a pair has given to this write. It is stored in the same batch. */
+  readonly receipt?: number;
   /** Returns more conditions and operations for the batch. Called at each attempt to commit; throws to refuse. */
   readonly rows?: () => Promise<{
     readonly conditions: readonly Condition[];
@@ -96,7 +98,10 @@ export interface ForeignVersion extends VersionIdentity {
 export const notices = ['withdrawn', 'expired', 'lost'] as const;
 
 /** Version that a client has deleted in another store. Its time and ETag tell it from other versions with its ID. */
-export interface DeletedVersion extends Pick<ForeignVersion, 'versionId' | 'mtimeMs' | 'isImported'> {
+export interface DeletedVersion extends Pick<
+  ForeignVersion,
+  'versionId' | 'mtimeMs' | 'isImported' | 'receipt'
+> {
   /** Empty for a delete marker. */
   readonly etag: string;
   /** The fields from here on count only between paired sites. */

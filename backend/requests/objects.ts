@@ -332,7 +332,7 @@ export interface UpdateObjectRequest extends BucketRequest {
    * The version's state in a store that replicates it, together with `tags`. Tags, retention and legal hold are each taken
    * if they are newer than those here.
    */
-  readonly foreign?: Pick<ForeignVersion, 'lock' | 'changedMs' | 'standing' | 'original'>;
+  readonly foreign?: Pick<ForeignVersion, 'lock' | 'changedMs' | 'standing' | 'original' | 'receipt'>;
   /**
    * Checks whether the caller may bypass GOVERNANCE retention, and throws if not. Needed to weaken such a retention.
    */

@@ -210,8 +210,9 @@ export const stateKeys = [
       'site:challenge': 'Shows that the other site has not called since a process asked for that.',
       'site:sequence': 'A number that this site raises whenever the other one asks.',
       'site:heard': "The highest of the other site's numbers that this one has heard.",
-      'site:forgotten':
-        'What identities lost in earlier pairs, so that a pairing with an old backup gives nothing back.',
+      'site:receipt:{slot}':
+        'The number of a recent write of the other site, which proves that this site has that write.',
+      'site:forgotten': 'Unused. Release 0.22.0 may have left it.',
       'site:waiver': 'Unused. Releases 0.20.3 and 0.21.0 may have left it.',
       'site:place': 'The disks of this site, by which it is told from its copies.',
       'site:lease': 'Lease of the gateway that exchanges identities and settings with the other site.',

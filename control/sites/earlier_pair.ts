@@ -1,72 +1,100 @@
 /** Handles the ledgers of an earlier pair when two sites are paired. */
 import { pairRow } from '../../backend/engine/paired_buckets.ts';
-import { arrayOf, mapOf, text } from '../../backend/state/fields.ts';
-import { defineRow } from '../../backend/state/row.ts';
+import { ControlRefusedError } from '../refused_error.ts';
+import type { Values } from './entries.ts';
+import type { Stored } from './ledger.ts';
 import type { OwnSite } from './own_site.ts';
-import type { AnswerOf } from './protocol.ts';
+import type { Holder } from './protocol.ts';
 
-export type Past = AnswerOf<'past'>;
-
-/** More than this many are no exception, and the refusal names only the first anyway. */
-const maxRevoked = 10_000;
 /** These restrict, so it does no harm if they come back. */
 const restrictions = ['disabled', 'boundary'];
+/** Number of names and stamps after which a call is full. */
+const textsPerCall = 20_000;
 
-/** The revocations of the ledgers that pairings have ended. A backup of the other site may be from before them. */
-export const forgottenRow = defineRow({
-  key: 'site:forgotten',
-  kind: 'revocations of earlier pairs',
-  version: 1,
-  fields: { facts: arrayOf(mapOf({ name: text, fact: text })) },
-});
+/** Returns whether this site has ever been paired, and whether it has left that pair. */
+export async function readPast({
+  engine,
+  shared,
+}: OwnSite): Promise<{ hasLedger: boolean; hasEnded: boolean }> {
+  const found = await Promise.all(Object.values(shared).map(({ ledger }) => ledger.exists()));
+  const hasLedger = found.includes(true);
+  return { hasLedger, hasEnded: hasLedger && !(await engine.state.exists('state', pairRow.key)) };
+}
 
-/** Returns whether this site has left a pair, and what its identities have lost since they were last shared. */
-export async function readPast({ engine, shared }: OwnSite): Promise<Past> {
-  const views = {
-    identities: await shared.identities.ledger.read(),
-    buckets: await shared.buckets.ledger.read(),
-  };
-  const isPaired = await engine.state.exists('state', pairRow.key);
-  const hasEnded = !isPaired && Object.values(views).some(({ head }) => head !== undefined);
-  const found = await shared.identities.subject.read();
-  const revoked = [...views.identities.entries].flatMap(([name, { entry, awaited = {} }]) => {
-    const values = found.get(name)?.values;
-    const facts = Object.keys(entry).filter(
-      // What stands in for a waiting change would win against that change.
-      (fact) => fact in awaited || (values?.[fact] === undefined && !restrictions.includes(fact)),
-    );
-    return values === undefined ? [] : facts.map((fact): [string, string] => [name, fact]);
-  });
-  const forgotten = ((await forgottenRow.read(engine.state))?.facts ?? []).flatMap(
-    ({ name, fact }): [string, string][] => {
-      const values = found.get(name)?.values;
-      // If the present ledger knows the fact, it has been granted again since.
-      const isKnown = fact in (views.identities.entries.get(name)?.entry ?? {});
-      return values === undefined || values[fact] !== undefined || isKnown ? [] : [[name, fact]];
-    },
-  );
-  return { hasEnded, revoked: revoked.slice(0, maxRevoked), forgotten };
+/** Yields all identities of this site, as the other one compares them. */
+export async function* pagesOfHolders(site: OwnSite): AsyncGenerator<Holder[]> {
+  const page: Holder[] = [];
+  let count = 0;
+  for (const { holder } of (await readHolders(site)).values()) {
+    page.push(holder);
+    count += 1 + holder.origin.length + holder.has.length + holder.lost.length;
+    if (count < textsPerCall) continue;
+    yield page.splice(0);
+    count = 0;
+  }
+  if (page.length > 0) yield page;
 }
 
 /**
- * Returns the identities that have something here which the other site has taken from them. A new pair keeps all that either
- * site has, so it would undo that revocation.
+ * Describes the identities to which a pairing might give back what one of the sites has taken. A pair keeps each fact that
+ * either site has, unless a ledger remembers its removal.
+ * @param options.isNew whether the pairing resets both ledgers
  */
-export async function stillGranted({ shared }: OwnSite, revoked: Past['revoked']): Promise<string[]> {
-  if (revoked.length === 0) return [];
-  const { subject } = shared.identities;
-  const found = await subject.read();
-  return revoked.flatMap(([name, fact]) => {
-    const values = found.get(name)?.values;
-    return values?.[fact] === undefined ? [] : `${subject.describe(name, values)} (${fact})`;
+export async function differingHolders(
+  site: OwnSite,
+  holders: readonly Holder[],
+  { isNew }: { readonly isNew: boolean },
+): Promise<string[]> {
+  if (holders.length === 0) return [];
+  const own = await readHolders(site);
+  return holders.flatMap((theirs) => {
+    const { holder: ours, description } = own.get(theirs.name) ?? {};
+    if (ours === undefined) return [];
+    // Otherwise a reset lies between the two ledgers, as after a restore to an earlier pair, and neither knows what was taken.
+    const isOneHistory = ours.origin.some((stamp) => theirs.origin.includes(stamp));
+    if (isOneHistory && !isNew) return [];
+    const regained = (one: Holder, other: Holder): string[] =>
+      other.has.filter(
+        (fact) =>
+          one.lost.includes(fact) ||
+          (!isOneHistory && !one.has.includes(fact) && !restrictions.includes(fact)),
+      );
+    const facts = new Set([...regained(ours, theirs), ...regained(theirs, ours)]);
+    return facts.size === 0 ? [] : `${description} (${[...facts].join(', ')})`;
   });
+}
+
+async function readHolders({
+  shared,
+}: OwnSite): Promise<Map<string, { holder: Holder; description: string }>> {
+  const { ledger, subject } = shared.identities;
+  const { entries } = await ledger.read();
+  return new Map(
+    [...(await subject.read())].map(([name, existing]) => {
+      if (existing === undefined)
+        throw new ControlRefusedError('OperationAborted', 'a user or a group is being changed; try again');
+      const { values } = existing;
+      const holder = holderOf(name, values, entries.get(name) ?? { entry: {} });
+      return [name, { holder, description: subject.describe(name, values) }];
+    }),
+  );
+}
+
+function holderOf(name: string, values: Values, { entry, incoming, awaited = {} }: Stored): Holder {
+  const { id } = { ...incoming, ...entry };
+  return {
+    name,
+    origin: id === undefined ? [] : [id.stamp, ...id.past],
+    has: Object.keys(values),
+    lost: Object.keys(entry).filter(
+      // What stands in for a waiting change would win against that change.
+      (fact) => fact in awaited || (values[fact] === undefined && !restrictions.includes(fact)),
+    ),
+  };
 }
 
 /** Replaces the ledgers by ones that have only what exists. Whatever is revoked from now on counts for the new pair. */
 export async function forgetPast(site: OwnSite, signal: AbortSignal): Promise<void> {
-  const { revoked, forgotten = [] } = await readPast(site);
-  const facts = [...revoked, ...forgotten].slice(0, maxRevoked).map(([name, fact]) => ({ name, fact }));
-  if (facts.length > 0) await forgottenRow.write(site.engine.state, { facts });
   for (const one of Object.values(site.shared)) {
     await one.ledger.clear();
     await one.scan({ agreedMs: 0, signal });

@@ -79,6 +79,10 @@ export class Ledger {
     return (await this.#head.read(this.#state)) ?? { root: '0' };
   }
 
+  exists(): Promise<boolean> {
+    return this.#state.exists('state', this.#head.key);
+  }
+
   /** Returns whether a row that wasn't found is really missing. */
   isComplete(signal: AbortSignal): Promise<boolean> {
     return isAbsenceCertain(this.#state, signal);

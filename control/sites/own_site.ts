@@ -144,9 +144,8 @@ export class OwnSite {
     // Only the wall clock counts the time since a snapshot of the machine's memory.
     if (this.#greeting === undefined || Math.abs(clock() - this.#greeting.atMs) > greetingMs)
       this.#greeting = { atMs: clock(), isAnswered: this.#isAnswering(pair) };
-    // Only the other site can tell that this one runs on a snapshot. Its fence says that it may be lost for good.
-    if (!(await this.#greeting.isAnswered) && pair.order.there !== 'fenced') return true;
-    return this.isRestored(pair);
+    // Only the other site can tell that this one runs on a snapshot. A fence is no exception, because the snapshot may have it.
+    return !(await this.#greeting.isAnswered) || this.isRestored(pair);
   }
 
   async #isAnswering(pair: Pair): Promise<boolean> {

@@ -12,7 +12,7 @@ import { checkedEndpoint } from '../remotes/checks.ts';
 import type { RemoteControl } from '../remotes/remote_control.ts';
 import type { PairRequest } from './shapes.ts';
 import { factsOf, ruleObstacle } from './buckets.ts';
-import { forgetPast, readPast, stillGranted } from './earlier_pair.ts';
+import { forgetPast, pagesOfHolders, readPast } from './earlier_pair.ts';
 import { prepareExpiry } from './old_versions.ts';
 import { mirrored, newOrder } from './orders.ts';
 import type { OwnSite } from './own_site.ts';
@@ -22,6 +22,7 @@ import type { DialectName } from '../../base/dialect/dialect.ts';
 import { dialectOfPair, takeDialect } from './dialect.ts';
 
 const maxNamed = 10;
+const needsRelease = 'one of the sites was paired before, so both need release 0.22.1 or later';
 /** Number of buckets that are paired before the command ends. */
 const bucketsAtOnce = 500;
 const defaults = { compareSeconds: 7 * 86_400, sampleShare: 0.01 };
@@ -146,8 +147,7 @@ export class Pairing {
     const own = await this.#ownDialect(ownBuckets);
     const agreed = dialectOfPair(own, dialect);
     requireSameBuckets(ownBuckets, buckets);
-    if (past === undefined) await this.#requireNoPast(before, signal);
-    else requireNone(await stillGranted(this.#site, past.revoked));
+    if (past?.isCompared !== true) await this.#requireNoPast(before, { isNew: past?.isNew, signal });
     const fields = { endpoint, region, ca, bandwidth: bytesPerSecond ?? null, ...fieldsOf(caller.key) };
     await this.#callBack(
       new OtherSite(await this.#options.remotes.trial(name, fields), { remote: name, signal }),
@@ -180,20 +180,31 @@ export class Pairing {
       if (error instanceof RemoteError && error.message.includes('older release')) return undefined;
       throw error;
     });
-    if (theirs === undefined) await this.#requireNoPast(before, signal);
+    if (theirs?.hasLedger === undefined) {
+      await this.#requireNoPast(before, { isNew: theirs?.hasEnded, signal });
+      return { isNew: false, revoked: [] };
+    }
     const ours = await readPast(this.#site);
-    // A site that was restored to an earlier pair doesn't know that this pair has ended, and no ledger has these any more.
-    requireNone(await stillGranted(this.#site, theirs?.forgotten ?? []));
-    const { forgotten = [] } = ours;
-    if (theirs === undefined || (!ours.hasEnded && !theirs.hasEnded))
-      return { isNew: false, revoked: forgotten };
-    await this.#site.engine.requireFormat(13);
-    requireNone(await stillGranted(this.#site, theirs.revoked));
-    return { isNew: true, revoked: [...ours.revoked, ...forgotten] };
+    const isNew = ours.hasEnded || theirs.hasEnded;
+    if (isNew) await this.#site.engine.requireFormat(13);
+    const differing: string[] = [];
+    if (ours.hasLedger || theirs.hasLedger) {
+      for await (const holders of pagesOfHolders(this.#site)) {
+        const answer = await other.call('past', { isNew, holders });
+        // Another gateway may have answered.
+        if (answer.differing === undefined) throw refusal(needsRelease);
+        differing.push(...answer.differing);
+      }
+    }
+    requireNone(differing);
+    return { isNew, revoked: [], isCompared: true };
   }
 
-  /** An earlier release keeps its ledgers, and would pass on all that was deleted there since the last pair ended. */
-  async #requireNoPast(before: Pair | undefined, signal: AbortSignal): Promise<void> {
+  /** An earlier release would pass on what was deleted since the last pair ended, or give back what was revoked. */
+  async #requireNoPast(
+    before: Pair | undefined,
+    { isNew, signal }: { readonly isNew: boolean | undefined; readonly signal: AbortSignal },
+  ): Promise<void> {
     const site = this.#site;
     const isSafe =
       before === undefined
@@ -202,7 +213,7 @@ export class Pairing {
             () => true,
             (error: unknown) => (error instanceof RemoteError ? false : Promise.reject(error as Error)),
           );
-    if (!isSafe) throw refusal('one of the sites was paired before, so both need release 0.20 or later');
+    if (!isSafe || isNew === true) throw refusal(needsRelease);
   }
 
   /** Ends the ledgers and the waiting deletions of an earlier pair, if this is a new one. Returns `Pair.beganMs`. */
@@ -325,7 +336,7 @@ function requireNone(granted: readonly string[]): void {
   if (granted.length === 0) return;
   const more = granted.length > maxNamed ? ` and ${granted.length - maxNamed} more` : '';
   throw refusal(
-    `only one of the sites has taken something from ${granted.slice(0, maxNamed).join(', ')}${more}, and pairing would give it back; make them equal, or delete one of each two`,
+    `these have a key or a right at only one site, and pairing may undo its revocation: ${granted.slice(0, maxNamed).join(', ')}${more}; make them equal, or delete one of each two`,
   );
 }
 

@@ -12,6 +12,8 @@ import { dialectName, effect } from '../dialect/shapes.ts';
 
 /** Maximum number of buckets that a site can be asked to leave out of its report. */
 export const maxLeftOut = 1000;
+/** More than the 64 transfers to a site can have, even if each of them makes all the writes that it may. */
+const maxReceipts = 4096;
 
 const text = z.string();
 const standing = z.enum(['open', 'fenced', 'opening']);
@@ -83,8 +85,18 @@ const report = z.object({
   queue: queue.optional(),
 });
 
-/** Pairs of an identity's entry and a fact that it has lost. */
+/** Releases 0.20.0 to 0.22.0 require this list of lost facts. Later ones leave it empty, and pair only if no ledger is reset. */
 const revoked = z.array(z.tuple([text, text]));
+
+/** What an identity has and has lost at one site, by the names of its facts. */
+const holder = z.object({
+  name: text,
+  /** The stamps of its ID in the ledger. Two ledgers have none in common if a new pair has reset one of them. */
+  origin: z.array(text),
+  has: z.array(text),
+  lost: z.array(text),
+});
+export type Holder = z.output<typeof holder>;
 
 const join = z.object({
   /** The caller, as the callee shall name and reach it. */
@@ -103,7 +115,7 @@ const join = z.object({
   /** Absent before release 0.17. */
   dialect: dialect.extend({ isEmpty: z.boolean() }).optional(),
   /** Absent before release 0.20. If one of the sites has left an earlier pair, both begin with empty ledgers. */
-  past: z.object({ isNew: z.boolean(), revoked }).optional(),
+  past: z.object({ isNew: z.boolean(), revoked, isCompared: z.boolean().optional() }).optional(),
   /** The caller's buckets, with digests of their owners and settings. */
   buckets: z.array(
     z.object({ name: text, owner: text, digest: text, isPaired: z.boolean(), isBlank: z.boolean() }),
@@ -128,10 +140,18 @@ export const calls = {
       effects: z.array(effect.extend({ examples: z.array(text).readonly() })).readonly(),
     }),
   },
-  /** An administrator signs it before `join`. It changes nothing. */
+  /**
+   * An administrator signs it before `join`. It changes nothing. `differing` describes those of the `holders` to which a
+   * pairing might give back what one site has taken. It and `hasLedger` are absent before release 0.22.1.
+   */
   past: {
-    body: z.object({}),
-    answer: z.object({ hasEnded: z.boolean(), revoked, forgotten: revoked.optional() }),
+    body: z.object({ isNew: z.boolean().optional(), holders: z.array(holder).optional() }),
+    answer: z.object({
+      hasEnded: z.boolean(),
+      hasLedger: z.boolean().optional(),
+      revoked,
+      differing: z.array(text).optional(),
+    }),
   },
   /** Asks whether the caller may show a version that it has yet to get. The S3 API of the callee passes this on. */
   admits: {
@@ -166,14 +186,21 @@ export const calls = {
   },
   /**
    * With `callsBack`, the callee pings the caller's address before it answers, and says whether a store is there. Releases before
-   * 0.20.3 don't. With `heard`, the callee raises its sequence number. Only release 0.20.2 reads the time.
+   * 0.20.3 don't. With `heard`, the callee raises its sequence number, and names those of the `receipts` that it lacks
+   * then. Releases before 0.22.1 name none. Only release 0.20.2 reads the time.
    */
   ping: {
-    body: z.object({ callsBack: z.boolean().optional(), heard }),
+    body: z.object({
+      callsBack: z.boolean().optional(),
+      heard,
+      receipts: z.array(z.int().min(0)).max(maxReceipts).optional(),
+    }),
     answer: z.object({
       nowMs: z.number().optional(),
       isReached: z.boolean().optional(),
-      sequence: z.object({ number: z.int(), uptimeMs: z.number() }).optional(),
+      sequence: z
+        .object({ number: z.int(), uptimeMs: z.number(), missing: z.array(z.int()).optional() })
+        .optional(),
     }),
   },
   hello: {

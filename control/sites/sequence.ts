@@ -1,12 +1,14 @@
 /** Notices that a site was put back to a snapshot from before a transfer, however soon after it that happens. */
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { pairRow } from '../../backend/engine/paired_buckets.ts';
+import { hasReceipt } from '../../backend/engine/rows/receipt_rows.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { integer, optional } from '../../backend/state/fields.ts';
 import { defineRow, type StateRow } from '../../backend/state/row.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { essential, type Operation } from '../../s3db/database.ts';
 import { progressRow } from './progress.ts';
-import { OtherSite, type AnswerOf, type Report } from './protocol.ts';
+import { OtherSite, type AnswerOf, type BodyOf, type Report } from './protocol.ts';
 
 export const sequenceRow = defineRow<{ readonly number: number; readonly endedLifeMs?: number | undefined }>({
   key: 'site:sequence',
@@ -25,6 +27,7 @@ export const heardRow = defineRow({
 const attempts = 10;
 /** More than all questions that can be under way, so that they can't catch up with it. */
 const leap = 1000;
+const readsAtOnce = 64;
 
 type Answer = AnswerOf<'ping'>;
 
@@ -37,6 +40,8 @@ export class Sequence {
   readonly #startedMs: number;
   #running: Promise<unknown> = Promise.resolve();
   #next: Promise<Answer> | undefined;
+  /** Those that the next question asks for. */
+  readonly #receipts: number[] = [];
 
   constructor(engine: EngineContext) {
     this.#engine = engine;
@@ -52,7 +57,7 @@ export class Sequence {
    * Asks the other site for a new number, and stores it. The answer has none if that site's release has no numbers.
    * @throws RemoteError
    */
-  async ask(options: { readonly callsBack?: true } = {}): Promise<Answer> {
+  async ask(options: Omit<BodyOf<'ping'>, 'heard'> = {}): Promise<Answer> {
     const { state, remotes, monotonicMs } = this.#engine;
     const pair = await pairRow.read(state);
     if (pair === undefined) return {};
@@ -76,18 +81,20 @@ export class Sequence {
    * Returns whether neither site can lose a finished transfer unnoticed any more. Concurrent callers share their questions.
    * @param beganMs start of the transfer, by the monotonic clock
    */
-  async covers(beganMs: number): Promise<boolean> {
+  async covers(beganMs: number, receipts: readonly number[]): Promise<boolean> {
+    this.#receipts.push(...receipts);
     // A running question may have been answered before the transfer ended.
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;
       // The call back before the transfer doesn't cover a change whose time was too early.
-      const asking = this.ask({ callsBack: true });
+      const asking = this.ask({ callsBack: true, receipts: this.#receipts.splice(0) });
       this.#running = Promise.allSettled([asking]);
       return asking;
     });
     try {
       const { sequence, isReached } = await this.#next;
       if (sequence === undefined) return true;
+      if (receipts.some((number) => sequence.missing?.includes(number) === true)) return false;
       // A process that has started since the transfer may run on a snapshot from before it.
       return isReached === true && sequence.uptimeMs >= this.#engine.monotonicMs() - beganMs;
     } catch (error) {
@@ -97,12 +104,15 @@ export class Sequence {
   }
 
   /** Answers the other site's question. A copy gives no number, because the original would lack it. */
-  async raise(heard: number): Promise<Answer['sequence']> {
+  async raise(heard: number, receipts: readonly number[] = []): Promise<Answer['sequence']> {
     if ((await this.#engine.place.holdOfCopy()) !== undefined) return undefined;
     await this.check(heard);
     let number = 0;
     await this.#update(sequenceRow, (row) => ({ ...row, number: (number = (row?.number ?? 0) + 1) }));
-    return { number, uptimeMs: this.#engine.monotonicMs() - this.#startedMs };
+    // In this order, a state that has the number and lacks one of the writes can't go unnoticed.
+    const found = await mapConcurrently(receipts, readsAtOnce, (one) => hasReceipt(this.#engine.state, one));
+    const missing = receipts.filter((_, at) => found[at] !== true);
+    return { number, uptimeMs: this.#engine.monotonicMs() - this.#startedMs, missing };
   }
 
   /** Ends this site's life if the other one has heard a number that this one doesn't have. */

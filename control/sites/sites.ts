@@ -14,7 +14,7 @@ import type { PairRequest } from './shapes.ts';
 import { unreachedAdvice } from './address_proof.ts';
 import { Clearance } from './clearance.ts';
 import { readDebt, readDebts } from './late_grants.ts';
-import { readPast } from './earlier_pair.ts';
+import { differingHolders, readPast } from './earlier_pair.ts';
 import type { Entry } from './entries.ts';
 import { Exchange } from './exchange.ts';
 import { ownersVersioning, reviewExpiry } from './old_versions.ts';
@@ -69,7 +69,7 @@ export class Sites {
     this.#clearance = new Clearance(this.own);
     options.engine.pair.admits = (shipment) => this.#clearance.admits(shipment);
     options.engine.pair.isReal = (changedMs) => this.own.address.covers(changedMs);
-    options.engine.pair.isKept = (beganMs) => this.own.sequence.covers(beganMs);
+    options.engine.pair.isKept = (beganMs, receipts) => this.own.sequence.covers(beganMs, receipts);
     options.engine.pair.isBehind = () => this.own.isBehind();
   }
 
@@ -221,7 +221,11 @@ export class Sites {
       to === undefined
         ? { dialect: await readDialect(this.own.engine.state), effects: [] }
         : reviewSite(this.own, { to, signal: AbortSignal.timeout(120_000) }),
-    past: () => readPast(this.own),
+    past: async ({ isNew = false, holders = [] }) => ({
+      ...(await readPast(this.own)),
+      revoked: [],
+      differing: await differingHolders(this.own, holders, { isNew }),
+    }),
     admits: async ({ bucket: name }) => {
       const { engine } = this.own;
       const bucket = (await findBucket(engine, name))?.row;
@@ -233,9 +237,9 @@ export class Sites {
     debts: async (asked) => readDebts(this.own, await requirePair(this.own.engine), asked),
     expiry: (body) => reviewExpiry(this.own, body),
     versioning: (body) => ownersVersioning(this.own, body),
-    ping: async ({ callsBack, heard }) => {
+    ping: async ({ callsBack, heard, receipts }) => {
       await this.own.address.answer();
-      const sequence = heard === undefined ? undefined : await this.own.sequence.raise(heard);
+      const sequence = heard === undefined ? undefined : await this.own.sequence.raise(heard, receipts);
       const isReached = callsBack === true ? await this.#callBack() : undefined;
       return { nowMs: this.own.engine.clock(), isReached, sequence };
     },

@@ -173,7 +173,6 @@ export async function pairWarnings(engine: EngineContext): Promise<string[]> {
   const hold = await place.hold();
   // If the other site is down, that is the news.
   const unreached = silent > silentMs ? undefined : await unreachedWarning(engine);
-  const rules = pair.order.there === 'fenced' ? '' : ', and lifecycle rules wait for it';
   const warnings = [
     ...(pair.order.here === 'open' ? [] : [fenced]),
     ...(isFilled ? [] : [unfilled]),
@@ -182,7 +181,9 @@ export async function pairWarnings(engine: EngineContext): Promise<string[]> {
     ...(unreached === undefined ? [] : [unreached]),
     // A short outage is no news, unless this site has taken over.
     ...(silent > silentMs || (error !== undefined && pair.order.there !== 'open')
-      ? [`nothing was exchanged with the paired site for ${readableDuration(silent / 1000)}${rules}`]
+      ? [
+          `nothing was exchanged with the paired site for ${readableDuration(silent / 1000)}, and lifecycle rules wait until it answers, is replaced or is unpaired`,
+        ]
       : unequal > unequalMs
         ? [`users or settings have differed from the paired site's for ${readableDuration(unequal / 1000)}`]
         : []),

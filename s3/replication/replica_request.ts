@@ -90,9 +90,11 @@ export function replicatedDeletion(
   };
 }
 
-/** Only the other site may name an owner, and it must. Its key is valid only for paired buckets. */
+/** Only the other site may name an owner, and it must for a new version. Its key is valid only for paired buckets. */
 function originalOf(call: Call): Pick<ForeignVersion, 'original'> {
   const header = call.headers.get(ORIGINAL_HEADER);
+  // A deletion may release a legal hold first, and its sender no longer has the version's owner and ACL.
+  if (header === undefined && call.operation === 'PutObjectTagging') return {};
   if (isOtherSite(call.caller))
     return { original: { ...decodeOriginal(header ?? '', (acl) => decodeAcl(acl, '')), commonAcl } };
   if (header === undefined) return {};

@@ -8,7 +8,7 @@ import { UsedKeys } from '../../control/apply/used_keys.ts';
 import type { Declaration } from '../../control/apply/declaration.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import { heardRow, sequenceRow } from '../../control/sites/sequence.ts';
-import { forgottenRow } from '../../control/sites/earlier_pair.ts';
+import { receiptRows } from '../../backend/engine/rows/receipt_rows.ts';
 import { challengeRow } from '../../control/sites/address_proof.ts';
 import { progressRow as pairProgressRow } from '../../control/sites/progress.ts';
 import { placeRow } from '../../backend/engine/place.ts';
@@ -924,7 +924,7 @@ describe('rows of paired sites', () => {
     'sequence number of a site': { number: 7 },
     'sequence number of a site that has gone back': { number: 7, endedLifeMs: timeMs },
   });
-  testCodec(forgottenRow, { 'revocations of earlier pairs': { facts: [{ name: 'u', fact: 'f' }] } });
+  testCodec(receiptRows.at('7'), { 'receipt of a site': { number: 7 } });
   testCodec(heardRow, { 'sequence number of the other site': { number: 7 } });
   const life = { sinceMs: timeMs, untilMs: timeMs };
   testCodec(pairProgressRow, {

@@ -6,6 +6,7 @@ import { translateErrors } from '../translate_errors.ts';
 import type { ObjectChange, ObjectEvent } from '../../object_changes.ts';
 import { isPaired } from '../../replication_configuration.ts';
 import { listedDamage } from '../content/damage_list.ts';
+import { putReceipt } from '../rows/receipt_rows.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { hasFormat, refuse, type EngineContext } from '../context.ts';
 import { isPlainFolder, markDeleted, shownVersionId } from '../versions/current_version.ts';
@@ -80,7 +81,13 @@ export async function deleteObjects(
 function propose(context: EngineContext, request: DeleteObjectRequest): Promise<Proposal<ObjectDeleted>> {
   checkKey(request.key);
   const { versionId, replicated } = request;
-  if (replicated !== undefined) return removeReplicated(context, request, replicated);
+  if (replicated !== undefined) {
+    const receipt = request.isFromSite === true ? putReceipt(replicated.receipt) : [];
+    return removeReplicated(context, request, replicated).then((proposal) => ({
+      ...proposal,
+      operations: [...proposal.operations, ...receipt],
+    }));
+  }
   return versionId === undefined ? hide(context, request) : remove(context, { ...request, versionId });
 }
 

@@ -37,6 +37,7 @@ function update(context: EngineContext, request: UpdateObjectRequest): Promise<O
     isReplicated: request.foreign !== undefined,
     isFromSite: request.foreign?.original !== undefined,
     standing: request.foreign?.standing,
+    receipt: request.foreign?.original && request.foreign.receipt,
     change: (bucket, row) => {
       if (request.foreign !== undefined) return merged(context, request, { bucket, row });
       const lock = lockAfter(context, request, { bucket, row });

@@ -73,7 +73,7 @@ export function checked({ failure: _, ...entry }: QueueEntry, checkedRestoreMs: 
 }
 
 /** What is left of a version whose deletion waits. */
-export interface Deletion extends Omit<DeletedVersion, 'versionId' | 'terms'> {
+export interface Deletion extends Omit<DeletedVersion, 'versionId' | 'terms' | 'receipt'> {
   /** Empty with a `notice`. An earlier release then drops the entry, which it would take for a deletion. */
   readonly bucketId: Uint8Array;
   readonly noticeBucketId?: Uint8Array;

@@ -10,6 +10,7 @@ import { pairBeganMs } from '../paired_buckets.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { isAbout, removalRow } from '../rows/comparison_rows.ts';
+import { putReceipt } from '../rows/receipt_rows.ts';
 import {
   deletionRow,
   deletionsOfKey,
@@ -217,6 +218,7 @@ export async function admitReplica(
     operations: [
       ...places.filter((_, at) => entries[at] !== undefined).map((place) => place.delete()),
       ...(recordPlace !== undefined && record !== undefined ? [recordPlace.delete()] : []),
+      ...putReceipt(original && replica.receipt),
     ],
   };
 }

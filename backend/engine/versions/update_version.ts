@@ -11,6 +11,7 @@ import { queueChanged } from './replication_queue.ts';
 import { rewriteVersion } from './heads.ts';
 import { currentOf, objectOf } from './find_version.ts';
 import { checkKey } from '../object_keys.ts';
+import { putReceipt } from '../rows/receipt_rows.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { readTarget, readVersionTarget, unchanged, type Target, type TargetName } from './targets.ts';
 import { rowUnchanged } from '../read_bucket.ts';
@@ -23,6 +24,7 @@ interface VersionUpdate extends TargetName {
   /** Whether that store is the other site of the pair. What a third store changes is passed on to that site. */
   readonly isFromSite?: boolean;
   readonly standing?: ForeignVersion['standing'];
+  readonly receipt?: ForeignVersion['receipt'];
   /** Returns the changed row. Throws to refuse. Called again if another writer changed the version first. */
   readonly change: (bucket: Bucket, row: VersionRow) => VersionRow;
 }
@@ -65,7 +67,7 @@ export async function updateVersion(
       conditions: change.conditions,
       // The end of a legal hold or of a retention must be possible, or the version can't be deleted.
       freesSpace: !isDeepStrictEqual(changed.lock, row.lock) && row.lock !== undefined,
-      operations: [...change.operations, ...(queued?.operations ?? [])],
+      operations: [...change.operations, ...(queued?.operations ?? []), ...putReceipt(request.receipt)],
       result: versioningOf(bucket) === 'Never' ? {} : { versionId: row.versionId },
     };
   });

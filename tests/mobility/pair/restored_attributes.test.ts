@@ -32,9 +32,9 @@ async function expectSame({ east, west }: TwoSites, line: string, { isAnonymous 
 function afterNextTransfer(sender: PairedSite, act: () => Promise<unknown>) {
   const { pair } = sender.sites.own.engine;
   const isKept = pair.isKept!;
-  pair.isKept = async (beganMs) => {
+  pair.isKept = async (...transfer) => {
     pair.isKept = isKept;
-    const answer = await isKept(beganMs);
+    const answer = await isKept(...transfer);
     await act();
     return answer;
   };
@@ -152,13 +152,23 @@ it.each([
   ['west', 'snapshot'],
   ['west', 'snapshot and own walk'],
   ['west', 'snapshot while west is down'],
+  ['west', 'snapshot of a failover while west is down'],
   ['west', 'snapshot of the memory'],
+  ['west', 'snapshot of the memory in a failover while west is down'],
   ['west', 'snapshot of the memory while west is down'],
   ['west', 'backup'],
   ['west', 'nothing'],
 ] as const)('keeps a version whose expiry tag %s has removed, after %s', async (at, how) => {
   const sites = await withTrash();
-  const { east, west, world, rows } = sites;
+  const { east, west, world } = sites;
+  let { rows } = sites;
+  if (how.includes('failover')) {
+    await east.sites.failOver({ force: true, signal });
+    await settle(sites);
+    rows = rowsOf(east);
+    await east.sites.failBack({ force: true, signal });
+    await settle(sites);
+  }
   await east.sites.own.isBehind();
   await ok(sites[at], 'PUT /fixed/k?tagging=', tags('keep'));
   await sites.sync();
@@ -181,7 +191,7 @@ it.each([
   expect([await has(east, '/fixed/k'), await has(west, '/fixed/k')]).toEqual([true, true]);
 });
 
-it.each(['answers', 'is fenced', 'is unpaired'])(
+it.each(['answers', 'is replaced', 'is unpaired'])(
   'runs the rules again once the other site %s',
   async (how) => {
     const { east, west, world, ...sites } = await withTrash();
@@ -189,9 +199,13 @@ it.each(['answers', 'is fenced', 'is unpaired'])(
     world.nowMs += 3 * 86_400_000;
     await east.engine.runLifecycle();
     expect(await has(east, '/fixed/k')).toBe(true);
-    if (how === 'answers') west.isReachable = true;
-    else await east.sites[how === 'is fenced' ? 'failOver' : 'unpair']({ force: true, signal });
-    await sites.exchange();
+    if (how === 'is unpaired') await east.sites.unpair({ force: true, signal });
+    else west.isReachable = true;
+    if (how === 'is replaced') {
+      await west.replace();
+      await sites.pair();
+    }
+    await sites.sync();
     world.nowMs += 60_000;
     await east.engine.runLifecycle();
     expect(await has(east, '/fixed/k')).toBe(false);

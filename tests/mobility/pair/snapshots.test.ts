@@ -5,7 +5,7 @@ import { pairRow } from '../../../backend/engine/paired_buckets.ts';
 import { readProgress } from '../../../control/sites/progress.ts';
 import { saysEqual } from './judge.ts';
 import type { PairedSite } from './site.ts';
-import { has, key, settle, signal, statusAt, twoSites } from './two_sites.ts';
+import { has, key, settle, signal, statusAt, twoSites, twoStores } from './two_sites.ts';
 
 const tagging = '<Tagging><TagSet><Tag><Key>of</Key><Value>later</Value></Tag></TagSet></Tagging>';
 
@@ -149,33 +149,81 @@ it('sends a version again if the other site goes back before the sender has its 
   expect(await has(east, '/fixed/new')).toBe(true);
 });
 
-it.each([
-  ['PUT /fixed/new', 'new'],
-  ['DELETE /fixed/k', ''],
-  ['DELETE {version}', ''],
-  ['PUT /fixed/k?tagging=', tagging],
-])('sends %s again if the running machine goes back right after its answer', async (line, body) => {
+describe.each([1, 2, 3])('the running machine goes back %i times, each right after its answer', (times) => {
+  it.each([
+    ['PUT /fixed/new', 'new'],
+    ['DELETE /fixed/k', ''],
+    ['DELETE {version}', ''],
+    ['PUT /fixed/k?tagging=', tagging],
+  ])('and gets %s again', async (line, body) => {
+    const sites = await withSnapshot();
+    const { east, west } = sites;
+    await west.send(line.replace('{version}', sites.version), { key, body });
+    const changed = await shownAt(west);
+    const answer = east.sites.answer.bind(east.sites);
+    let { rows } = sites;
+    let reverts = 0;
+    east.sites.answer = async (call) => {
+      if (reverts < times && isDeepStrictEqual(await shownAt(east), changed)) {
+        reverts++;
+        east.revert(rows);
+      }
+      const answered = await answer(call);
+      rows = new Map(east.machine.state.rows);
+      return answered;
+    };
+    await west.replicator.runNow();
+    await settle(sites);
+    expect(reverts).toBe(times);
+    expect([await shownAt(east), await shownAt(west)]).toEqual([changed, changed]);
+  });
+});
+
+it('sends a marker again that the other site had only until it went back', async () => {
   const sites = await withSnapshot();
   const { east, west } = sites;
-  await west.send(line.replace('{version}', sites.version), { key, body });
-  const changed = await shownAt(west);
+  await west.send('DELETE /fixed/k', { key });
+  const { pair } = west.sites.own.engine;
+  const isKept = pair.isKept!;
   const answer = east.sites.answer.bind(east.sites);
   let { rows } = sites;
-  let hasGoneBack = false;
   east.sites.answer = async (call) => {
-    if (!hasGoneBack && isDeepStrictEqual(await shownAt(east), changed)) {
-      hasGoneBack = true;
-      east.revert(rows);
-    }
-    if (hasGoneBack) return answer(call);
     const answered = await answer(call);
-    rows = new Map(east.machine.state.rows);
+    if (await has(east, '/fixed/k')) rows = new Map(east.machine.state.rows);
     return answered;
   };
-  await west.replicator.runNow();
+  // The first attempt gets no word, so the second one finds the marker and writes nothing.
+  let attempts = 0;
+  pair.isKept = async (...transfer) => {
+    if (++attempts === 2) east.revert(rows);
+    return attempts > 1 && isKept(...transfer);
+  };
+  for (let count = 0; count < 2; count++) {
+    sites.world.nowMs += 1000;
+    await west.replicator.runNow();
+  }
+  expect(attempts).toBeGreaterThan(1);
   await settle(sites);
-  expect(hasGoneBack).toBe(true);
-  expect([await shownAt(east), await shownAt(west)]).toEqual([changed, changed]);
+  expect(await has(east, '/fixed/k')).toBe(false);
+});
+
+it('deletes a version whose hold was released just before', async () => {
+  const sites = await twoStores();
+  const { east, west } = sites;
+  await sites.pair({ delete_versions: true });
+  const lock =
+    '<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>';
+  const hold = (status: string) => ({ key, body: `<LegalHold><Status>${status}</Status></LegalHold>` });
+  await east.send('PUT /fixed?object-lock=', { key, body: lock });
+  const { headers } = await east.send('PUT /fixed/k', { key });
+  const version = `/fixed/k?versionId=${headers['x-amz-version-id']}`;
+  await east.send(`PUT ${version}&legal-hold=`, hold('ON'));
+  await settle(sites);
+  expect(await has(west, version)).toBe(true);
+  await east.send(`PUT ${version}&legal-hold=`, hold('OFF'));
+  expect((await east.send(`DELETE ${version}`, { key })).status).toBe(204);
+  await settle(sites);
+  expect(await has(west, version)).toBe(false);
 });
 
 it("keeps a version in the queue while the other site doesn't give its number", async () => {

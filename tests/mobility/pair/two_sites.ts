@@ -16,9 +16,9 @@ export async function twoStores() {
   const [east, west] = [await PairedSite.open(world), await PairedSite.open(world)];
   for (const site of [east, west]) onTestFinished(() => site[Symbol.asyncDispose]());
   const places = { name: 'west', endpoint: west.endpoint, own_name: 'east', own_endpoint: east.endpoint };
-  const pair = () =>
+  const pair = (terms: { delete_versions?: boolean } = {}) =>
     east.sites.pair(
-      { ...places, access_key_id: key.accessKeyId, secret_access_key: key.secretAccessKey },
+      { ...places, ...terms, access_key_id: key.accessKeyId, secret_access_key: key.secretAccessKey },
       signal,
     );
   /** It takes less than the 10 seconds after which a site stores its life again. */
