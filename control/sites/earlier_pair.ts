@@ -3,31 +3,38 @@ import { pairRow } from '../../backend/engine/paired_buckets.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import type { Values } from './entries.ts';
 import type { Stored } from './ledger.ts';
-import type { OwnSite } from './own_site.ts';
-import type { Holder } from './protocol.ts';
+import { digestOf, type OwnSite } from './own_site.ts';
+import type { AnswerOf, BodyOf, Holder } from './protocol.ts';
+import type { SharedSubject } from './shared_subject.ts';
 
-/** These restrict, so it does no harm if they come back. */
-const restrictions = ['disabled', 'boundary'];
+/** It does no harm if these come back. */
+const harmless = ['disabled', 'boundary', 'email', 'description'];
+/** These decide about access, but of two values neither is the narrower one. */
+const unorderedFacts = /^(?:name|path|boundary|external|loginProfile|role|tags\/.*)$/s;
 /** Number of names and stamps after which a call is full. */
 const textsPerCall = 20_000;
 
-/** Returns whether this site has ever been paired, and whether it has left that pair. */
-export async function readPast({
-  engine,
-  shared,
-}: OwnSite): Promise<{ hasLedger: boolean; hasEnded: boolean }> {
-  const found = await Promise.all(Object.values(shared).map(({ ledger }) => ledger.exists()));
-  const hasLedger = found.includes(true);
-  return { hasLedger, hasEnded: hasLedger && !(await engine.state.exists('state', pairRow.key)) };
+interface Past {
+  /** Whether this site has ever been paired, and whether it has left that pair. */
+  readonly hasLedger: boolean;
+  readonly hasEnded: boolean;
+  readonly pairedMs: number | undefined;
 }
 
-/** Yields all identities of this site, as the other one compares them. */
+export async function readPast({ engine, shared }: OwnSite): Promise<Past> {
+  const found = await Promise.all(Object.values(shared).map(({ ledger }) => ledger.exists()));
+  const hasLedger = found.includes(true);
+  const pairedMs = (await pairRow.read(engine.state))?.pairedMs;
+  return { hasLedger, hasEnded: hasLedger && pairedMs === undefined, pairedMs };
+}
+
+/** Yields all identities of this site and the deleted ones of its ledger, as the other one compares them. */
 export async function* pagesOfHolders(site: OwnSite): AsyncGenerator<Holder[]> {
   const page: Holder[] = [];
   let count = 0;
   for (const { holder } of (await readHolders(site)).values()) {
     page.push(holder);
-    count += 1 + holder.origin.length + holder.has.length + holder.lost.length;
+    count += 1 + holder.origin.length + holder.has.length + holder.lost.length + holder.digests.length;
     if (count < textsPerCall) continue;
     yield page.splice(0);
     count = 0;
@@ -36,32 +43,40 @@ export async function* pagesOfHolders(site: OwnSite): AsyncGenerator<Holder[]> {
 }
 
 /**
- * Describes the identities to which a pairing might give back what one of the sites has taken. A pair keeps each fact that
+ * Finds the identities to which a pairing might give back what one of the sites has taken. A pair keeps each fact that
  * either site has, unless a ledger remembers its removal.
- * @param options.isNew whether the pairing resets both ledgers
  */
-export async function differingHolders(
+export async function compareHolders(
   site: OwnSite,
-  holders: readonly Holder[],
-  { isNew }: { readonly isNew: boolean },
-): Promise<string[]> {
-  if (holders.length === 0) return [];
-  const own = await readHolders(site);
-  return holders.flatMap((theirs) => {
-    const { holder: ours, description } = own.get(theirs.name) ?? {};
-    if (ours === undefined) return [];
+  { holders = [], isNew = false, isSamePairing = false }: BodyOf<'past'>,
+): Promise<Pick<AnswerOf<'past'>, 'differing' | 'isApart'>> {
+  const found = { differing: [] as string[], isApart: false };
+  const own = holders.length === 0 ? undefined : await readHolders(site);
+  for (const theirs of holders) {
+    const { holder: ours, description } = own?.get(theirs.name) ?? {};
+    if (ours === undefined) continue;
     // Otherwise a reset lies between the two ledgers, as after a restore to an earlier pair, and neither knows what was taken.
-    const isOneHistory = ours.origin.some((stamp) => theirs.origin.includes(stamp));
-    if (isOneHistory && !isNew) return [];
-    const regained = (one: Holder, other: Holder): string[] =>
-      other.has.filter(
-        (fact) =>
-          one.lost.includes(fact) ||
-          (!isOneHistory && !one.has.includes(fact) && !restrictions.includes(fact)),
-      );
-    const facts = new Set([...regained(ours, theirs), ...regained(theirs, ours)]);
-    return facts.size === 0 ? [] : `${description} (${[...facts].join(', ')})`;
-  });
+    const isOneHistory = isSamePairing || ours.origin.some((stamp) => theirs.origin.includes(stamp));
+    found.isApart ||= !isOneHistory && ours.origin.length > 0 && theirs.origin.length > 0;
+    if ((isOneHistory && !isNew) || ours.has.length === 0 || theirs.has.length === 0) continue;
+    const facts = new Set([
+      ...regained(ours, theirs, { isOneHistory }),
+      ...regained(theirs, ours, { isOneHistory }),
+    ]);
+    if (facts.size > 0) found.differing.push(`${description} (${[...facts].join(', ')})`);
+  }
+  return found;
+}
+
+/** Returns the facts that one site would get from the other, although it may have removed or replaced them. */
+function regained(one: Holder, other: Holder, { isOneHistory }: { isOneHistory: boolean }): string[] {
+  const [has, lost, digests] = [new Set(one.has), new Set(one.lost), new Map(one.digests)];
+  return [
+    ...other.has.filter(
+      (fact) => lost.has(fact) || (!isOneHistory && !has.has(fact) && !harmless.includes(fact)),
+    ),
+    ...other.digests.flatMap(([fact, digest]) => ((digests.get(fact) ?? digest) === digest ? [] : fact)),
+  ];
 }
 
 async function readHolders({
@@ -69,11 +84,12 @@ async function readHolders({
 }: OwnSite): Promise<Map<string, { holder: Holder; description: string }>> {
   const { ledger, subject } = shared.identities;
   const { entries } = await ledger.read();
+  const found = await subject.read();
   return new Map(
-    [...(await subject.read())].map(([name, existing]) => {
-      if (existing === undefined)
+    [...new Set([...found.keys(), ...entries.keys()])].map((name) => {
+      const values = found.has(name) ? found.get(name)?.values : {};
+      if (values === undefined)
         throw new ControlRefusedError('OperationAborted', 'a user or a group is being changed; try again');
-      const { values } = existing;
       const holder = holderOf(name, values, entries.get(name) ?? { entry: {} });
       return [name, { holder, description: subject.describe(name, values) }];
     }),
@@ -82,20 +98,31 @@ async function readHolders({
 
 function holderOf(name: string, values: Values, { entry, incoming, awaited = {} }: Stored): Holder {
   const { id } = { ...incoming, ...entry };
+  const has = Object.keys(values);
   return {
     name,
     origin: id === undefined ? [] : [id.stamp, ...id.past],
-    has: Object.keys(values),
+    has,
     lost: Object.keys(entry).filter(
       // What stands in for a waiting change would win against that change.
-      (fact) => fact in awaited || (values[fact] === undefined && !restrictions.includes(fact)),
+      (fact) => fact in awaited || (values[fact] === undefined && !harmless.includes(fact)),
     ),
+    digests: has.filter((fact) => unorderedFacts.test(fact)).map((fact) => [fact, digestOf(values[fact])]),
   };
 }
 
-/** Replaces the ledgers by ones that have only what exists. Whatever is revoked from now on counts for the new pair. */
-export async function forgetPast(site: OwnSite, signal: AbortSignal): Promise<void> {
-  for (const one of Object.values(site.shared)) {
+/** Returns whether an identity here has one of these facts. */
+export async function hasAnyFact(
+  { shared }: OwnSite,
+  facts: readonly (readonly [string, string])[],
+): Promise<boolean> {
+  const found = await shared.identities.subject.read();
+  return facts.some(([name, fact]) => found.get(name)?.values[fact] !== undefined);
+}
+
+/** Replaces ledgers by ones that have only what exists. Whatever is revoked from now on counts for the new pair. */
+export async function forgetPast(subjects: readonly SharedSubject[], signal: AbortSignal): Promise<void> {
+  for (const one of subjects) {
     await one.ledger.clear();
     await one.scan({ agreedMs: 0, signal });
   }

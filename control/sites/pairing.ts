@@ -12,7 +12,7 @@ import { checkedEndpoint } from '../remotes/checks.ts';
 import type { RemoteControl } from '../remotes/remote_control.ts';
 import type { PairRequest } from './shapes.ts';
 import { factsOf, ruleObstacle } from './buckets.ts';
-import { forgetPast, pagesOfHolders, readPast } from './earlier_pair.ts';
+import { forgetPast, hasAnyFact, pagesOfHolders, readPast } from './earlier_pair.ts';
 import { prepareExpiry } from './old_versions.ts';
 import { mirrored, newOrder } from './orders.ts';
 import type { OwnSite } from './own_site.ts';
@@ -101,7 +101,7 @@ export class Pairing {
     const dialect = await this.#ownDialect(buckets);
     // A release without dialects would join all the same, but it refuses this call.
     if (dialect.name !== originalDialect.name) await other.call('dialect', {});
-    const past = await this.#settlePast(other, { before, signal });
+    const { past, isOutdated } = await this.#settlePast(other, { before, signal });
     const notes = await prepareExpiry(this.#site, { other, name, days: terms.expireVersionsDays });
     await keys.add(incoming);
     const { accountId, dialect: agreed } = await other
@@ -120,7 +120,7 @@ export class Pairing {
         throw error;
       });
     await takeDialect(engine, { own: dialect, name: agreed });
-    const beganMs = await this.#begin(before, { isNew: past.isNew, signal });
+    const beganMs = await this.#begin(before, { isNew: past.isNew, isOutdated, signal });
     await this.#store({ remote, incoming, pair: { remote: name, ...terms, beganMs, order } });
     return { accountId, notes };
   }
@@ -147,7 +147,7 @@ export class Pairing {
     const own = await this.#ownDialect(ownBuckets);
     const agreed = dialectOfPair(own, dialect);
     requireSameBuckets(ownBuckets, buckets);
-    if (past?.isCompared !== true) await this.#requireNoPast(before, { isNew: past?.isNew, signal });
+    if (past?.isOutdated === undefined) await this.#requireNoPast(before, { theirs: past, signal });
     const fields = { endpoint, region, ca, bandwidth: bytesPerSecond ?? null, ...fieldsOf(caller.key) };
     await this.#callBack(
       new OtherSite(await this.#options.remotes.trial(name, fields), { remote: name, signal }),
@@ -156,7 +156,11 @@ export class Pairing {
     // A caller that was cut off, restored or replaced may know nothing of a failover, and must catch up before it opens.
     const isFenced = before !== undefined && before.order.there !== 'open' && ownOrder.here === 'open';
     await takeDialect(engine, { own, name: agreed });
-    const beganMs = await this.#begin(before, { isNew: past?.isNew === true, signal });
+    const beganMs = await this.#begin(before, {
+      isNew: past?.isNew === true,
+      isOutdated: past?.isOutdated === true,
+      signal,
+    });
     await keys.add(key);
     await this.#store({
       remote: this.#options.remotes.rowOf(name, fields),
@@ -175,56 +179,70 @@ export class Pairing {
   async #settlePast(
     other: OtherSite,
     { before, signal }: { readonly before: Pair | undefined; readonly signal: AbortSignal },
-  ): Promise<NonNullable<Join['past']>> {
+  ): Promise<{ readonly past: NonNullable<Join['past']>; readonly isOutdated: boolean }> {
     const theirs = await other.call('past', {}).catch((error: unknown) => {
       if (error instanceof RemoteError && error.message.includes('older release')) return undefined;
       throw error;
     });
     if (theirs?.hasLedger === undefined) {
-      await this.#requireNoPast(before, { isNew: theirs?.hasEnded, signal });
-      return { isNew: false, revoked: [] };
+      const told = theirs && {
+        isNew: theirs.hasEnded,
+        revoked: [...theirs.revoked, ...(theirs.forgotten ?? [])],
+      };
+      await this.#requireNoPast(before, { theirs: told, signal });
+      return { past: { isNew: false, revoked: [] }, isOutdated: false };
     }
     const ours = await readPast(this.#site);
     const isNew = ours.hasEnded || theirs.hasEnded;
     if (isNew) await this.#site.engine.requireFormat(13);
+    const [ourMs = 0, theirMs = 0] = [ours.pairedMs, theirs.pairedMs];
     const differing: string[] = [];
-    if (ours.hasLedger || theirs.hasLedger) {
-      for await (const holders of pagesOfHolders(this.#site)) {
-        const answer = await other.call('past', { isNew, holders });
-        // Another gateway may have answered.
-        if (answer.differing === undefined) throw refusal(needsRelease);
-        differing.push(...answer.differing);
-      }
+    let isApart = false;
+    for await (const holders of ours.hasLedger || theirs.hasLedger ? pagesOfHolders(this.#site) : []) {
+      const answer = await other.call('past', {
+        holders,
+        isNew,
+        isSamePairing: ourMs > 0 && ourMs === theirMs,
+      });
+      // Another gateway may have answered.
+      if (answer.differing === undefined) throw refusal(needsRelease);
+      differing.push(...answer.differing);
+      isApart ||= answer.isApart === true;
     }
     requireNone(differing);
-    return { isNew, revoked: [], isCompared: true };
+    return {
+      past: { isNew, revoked: [], isOutdated: isApart && theirMs < ourMs },
+      isOutdated: isApart && ourMs < theirMs,
+    };
   }
 
   /** An earlier release would pass on what was deleted since the last pair ended, or give back what was revoked. */
   async #requireNoPast(
     before: Pair | undefined,
-    { isNew, signal }: { readonly isNew: boolean | undefined; readonly signal: AbortSignal },
+    { theirs, signal }: { readonly theirs: Join['past']; readonly signal: AbortSignal },
   ): Promise<void> {
     const site = this.#site;
     const isSafe =
       before === undefined
-        ? !(await readPast(site)).hasEnded
+        ? !(await readPast(site)).hasEnded && !(await hasAnyFact(site, theirs?.revoked ?? []))
         : await site.meet(before, { wantsQueue: false, signal }).then(
             () => true,
             (error: unknown) => (error instanceof RemoteError ? false : Promise.reject(error as Error)),
           );
-    if (!isSafe || isNew === true) throw refusal(needsRelease);
+    if (!isSafe || theirs?.isNew === true) throw refusal(needsRelease);
   }
 
   /** Ends the ledgers and the waiting deletions of an earlier pair, if this is a new one. Returns `Pair.beganMs`. */
   async #begin(
     before: Pair | undefined,
-    { isNew, signal }: { isNew: boolean; signal: AbortSignal },
+    { isNew, isOutdated, signal }: { isNew: boolean; isOutdated: boolean; signal: AbortSignal },
   ): Promise<number | undefined> {
+    const { engine, shared } = this.#site;
+    // The other site must take neither the deletions of an earlier pair, nor the stamps by which its backups are told.
+    if (isOutdated && !isNew) await forgetPast([shared.identities], signal);
     if (!isNew) return before?.beganMs;
-    const { engine } = this.#site;
     await engine.requireFormat(13);
-    await forgetPast(this.#site, signal);
+    await forgetPast(Object.values(shared), signal);
     return Math.floor(engine.clock());
   }
 
@@ -336,7 +354,7 @@ function requireNone(granted: readonly string[]): void {
   if (granted.length === 0) return;
   const more = granted.length > maxNamed ? ` and ${granted.length - maxNamed} more` : '';
   throw refusal(
-    `these have a key or a right at only one site, and pairing may undo its revocation: ${granted.slice(0, maxNamed).join(', ')}${more}; make them equal, or delete one of each two`,
+    `these differ between the sites, so pairing may undo a revocation: ${granted.slice(0, maxNamed).join(', ')}${more}; make them equal, or delete one of each two. If a site was restored, delete them there`,
   );
 }
 

@@ -85,7 +85,7 @@ const report = z.object({
   queue: queue.optional(),
 });
 
-/** Releases 0.20.0 to 0.22.0 require this list of lost facts. Later ones leave it empty, and pair only if no ledger is reset. */
+/** Pairs of an identity and a fact that it has lost, as releases 0.20.0 to 0.22.0 tell them. Later ones send none. */
 const revoked = z.array(z.tuple([text, text]));
 
 /** What an identity has and has lost at one site, by the names of its facts. */
@@ -95,6 +95,8 @@ const holder = z.object({
   origin: z.array(text),
   has: z.array(text),
   lost: z.array(text),
+  /** Of the facts whose values must be equal. */
+  digests: z.array(z.tuple([text, text])),
 });
 export type Holder = z.output<typeof holder>;
 
@@ -115,7 +117,14 @@ const join = z.object({
   /** Absent before release 0.17. */
   dialect: dialect.extend({ isEmpty: z.boolean() }).optional(),
   /** Absent before release 0.20. If one of the sites has left an earlier pair, both begin with empty ledgers. */
-  past: z.object({ isNew: z.boolean(), revoked, isCompared: z.boolean().optional() }).optional(),
+  past: z
+    .object({
+      isNew: z.boolean(),
+      revoked,
+      /** Present from release 0.22.1 on. Whether the callee's ledger of identities is from an earlier pair than the caller's. */
+      isOutdated: z.boolean().optional(),
+    })
+    .optional(),
   /** The caller's buckets, with digests of their owners and settings. */
   buckets: z.array(
     z.object({ name: text, owner: text, digest: text, isPaired: z.boolean(), isBlank: z.boolean() }),
@@ -140,17 +149,27 @@ export const calls = {
       effects: z.array(effect.extend({ examples: z.array(text).readonly() })).readonly(),
     }),
   },
-  /**
-   * An administrator signs it before `join`. It changes nothing. `differing` describes those of the `holders` to which a
-   * pairing might give back what one site has taken. It and `hasLedger` are absent before release 0.22.1.
-   */
+  /** An administrator signs it before `join`. It changes nothing. Releases before 0.22.1 ignore the body. */
   past: {
-    body: z.object({ isNew: z.boolean().optional(), holders: z.array(holder).optional() }),
+    body: z.object({
+      holders: z.array(holder).optional(),
+      /** Whether the pairing resets both ledgers. */
+      isNew: z.boolean().optional(),
+      /** Whether the last pairing of both sites is the same one. */
+      isSamePairing: z.boolean().optional(),
+    }),
     answer: z.object({
       hasEnded: z.boolean(),
-      hasLedger: z.boolean().optional(),
       revoked,
+      /** Only release 0.22.0 has it. */
+      forgotten: revoked.optional(),
+      /** The fields from here on are absent before release 0.22.1. */
+      hasLedger: z.boolean().optional(),
+      pairedMs: z.int().optional(),
+      /** Describes the holders to which a pairing might give back what one site has taken. */
       differing: z.array(text).optional(),
+      /** Whether the two ledgers are of different pairs. */
+      isApart: z.boolean().optional(),
     }),
   },
   /** Asks whether the caller may show a version that it has yet to get. The S3 API of the callee passes this on. */

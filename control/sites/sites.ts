@@ -14,7 +14,7 @@ import type { PairRequest } from './shapes.ts';
 import { unreachedAdvice } from './address_proof.ts';
 import { Clearance } from './clearance.ts';
 import { readDebt, readDebts } from './late_grants.ts';
-import { differingHolders, readPast } from './earlier_pair.ts';
+import { compareHolders, readPast } from './earlier_pair.ts';
 import type { Entry } from './entries.ts';
 import { Exchange } from './exchange.ts';
 import { ownersVersioning, reviewExpiry } from './old_versions.ts';
@@ -221,10 +221,10 @@ export class Sites {
       to === undefined
         ? { dialect: await readDialect(this.own.engine.state), effects: [] }
         : reviewSite(this.own, { to, signal: AbortSignal.timeout(120_000) }),
-    past: async ({ isNew = false, holders = [] }) => ({
+    past: async (body) => ({
       ...(await readPast(this.own)),
+      ...(await compareHolders(this.own, body)),
       revoked: [],
-      differing: await differingHolders(this.own, holders, { isNew }),
     }),
     admits: async ({ bucket: name }) => {
       const { engine } = this.own;

@@ -1,11 +1,13 @@
 /** Tests that pairing gives nothing back that an earlier pair has revoked. */
 import { expect, it } from 'vitest';
 import type { NewKey } from '../../../iam/store/key_pair.ts';
+import { testActor } from '../../../iam/testing/memory_directory.ts';
 import { changeIdentity } from './clients.ts';
 import type { PairedSite } from './site.ts';
 import { settle, signal, statusAt, twoStores } from './two_sites.ts';
 
 const at = 'east';
+const u1 = { kind: 'user', accountId: '1', name: 'u1' } as const;
 const rowsOf = (site: PairedSite) => new Map(site.machine.state.rows);
 
 /** Returns two stores that aren't paired yet. East has the user `u1` and the group `g1`. */
@@ -24,7 +26,7 @@ async function withUser() {
     await sites.east.sites.unpair({ force: true, signal });
     await sites.exchange();
   };
-  return { ...sites, hold, pair, unpair };
+  return { ...sites, pairOnly: sites.pair, keys, hold, pair, unpair };
 }
 
 it.each(['before the first pair', 'in the first pair', 'between two pairs'])(
@@ -41,7 +43,7 @@ it.each(['before the first pair', 'in the first pair', 'between two pairs'])(
     await unpair();
     await pair();
     await east.restart(rows);
-    await expect(pair()).rejects.toThrow(/undo its revocation: user 'u1' of account 1 \(groups\//);
+    await expect(pair()).rejects.toThrow(/undo a revocation: user 'u1' of account 1 \(groups\//);
   },
 );
 
@@ -84,4 +86,74 @@ it('finds a revocation after 20,000 that both sites have', async () => {
   }
   await hold(west, false);
   await expect(pair()).rejects.toThrow(/user 'u1'/);
+});
+
+it('refuses a later backup of the earlier pair after it has taken an older one', async () => {
+  const { east, hold, pair, unpair } = await withUser();
+  await pair();
+  const without = rowsOf(east);
+  await hold(east, true);
+  await pair();
+  const withMembership = rowsOf(east);
+  await hold(east, false);
+  await pair();
+  await unpair();
+  await pair();
+  await east.restart(without);
+  await pair();
+  await east.restart(withMembership);
+  await expect(pair()).rejects.toThrow(/user 'u1'/);
+});
+
+it.each(['east', 'west'] as const)(
+  'deletes nothing if the operator deletes the named user at the restored %s',
+  async (side) => {
+    const sites = await withUser();
+    const { east, west, keys, hold, pair, unpair, exchange } = sites;
+    await hold(east, true);
+    await pair();
+    const rows = rowsOf(sites[side]);
+    await hold(east, false);
+    await pair();
+    await unpair();
+    await pair();
+    await sites[side].restart(rows);
+    await expect(pair()).rejects.toThrow(/user 'u1'/);
+    await changeIdentity(sites[side], { at, do: 'remove', name: 'u1' }, keys);
+    await exchange();
+    await pair();
+    for (const { iam } of [east, west])
+      expect(await iam.directory.change(testActor, (change) => change.get(u1))).toMatchObject({ groups: [] });
+  },
+);
+
+it('refuses a password that one site has replaced between two pairs', async () => {
+  const { east, west, pair, unpair } = await withUser();
+  const setPassword = (site: PairedSite, hash: string) =>
+    site.iam.directory.change(testActor, (change) =>
+      change.update(u1, () => ({ loginProfile: { hash, mustChange: false, createdMs: 1 } })),
+    );
+  await setPassword(east, 'leaked');
+  await pair();
+  await unpair();
+  await setPassword(west, 'new');
+  await expect(pair()).rejects.toThrow(/user 'u1' of account 1 \(loginProfile\)/);
+});
+
+it('repeats a new pairing before the first exchange', async () => {
+  const { east, hold, pair, pairOnly, unpair } = await withUser();
+  await pair();
+  await unpair();
+  await hold(east, true);
+  await pairOnly();
+  await pair();
+  expect((await statusAt(east)).identities_equal).toBe(true);
+});
+
+it('refuses a site of release 0.22.0 that has taken what this one still has', async () => {
+  const { east, west, pair } = await withUser();
+  const [name] = (await east.sites.own.shared.identities.subject.read()).keys();
+  const json = JSON.stringify({ hasEnded: false, revoked: [], forgotten: [[name, 'path']] });
+  west.sites.answer = async () => ({ json });
+  await expect(pair()).rejects.toThrow(/both need release 0.22.1/);
 });
