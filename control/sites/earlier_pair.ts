@@ -59,24 +59,26 @@ export async function compareHolders(
     const isOneHistory = isSamePairing || ours.origin.some((stamp) => theirs.origin.includes(stamp));
     found.isApart ||= !isOneHistory && ours.origin.length > 0 && theirs.origin.length > 0;
     if ((isOneHistory && !isNew) || ours.has.length === 0 || theirs.has.length === 0) continue;
-    const facts = new Set([
-      ...regained(ours, theirs, { isOneHistory }),
-      ...regained(theirs, ours, { isOneHistory }),
-    ]);
-    if (facts.size > 0) found.differing.push(`${description} (${[...facts].join(', ')})`);
+    const digests = new Map(ours.digests);
+    // The operator reads this at the other site.
+    const facts = [
+      ...regained(ours, theirs, { isOneHistory }).map((fact) => `${fact} is only here`),
+      ...regained(theirs, ours, { isOneHistory }).map((fact) => `${fact} is only at the other site`),
+      ...theirs.digests.flatMap(([fact, digest]) =>
+        (digests.get(fact) ?? digest) === digest ? [] : `${fact} differs`,
+      ),
+    ];
+    if (facts.length > 0) found.differing.push(`${description} (${facts.join(', ')})`);
   }
   return found;
 }
 
-/** Returns the facts that one site would get from the other, although it may have removed or replaced them. */
+/** Returns the facts that one site would get from the other, although it may have removed them. */
 function regained(one: Holder, other: Holder, { isOneHistory }: { isOneHistory: boolean }): string[] {
-  const [has, lost, digests] = [new Set(one.has), new Set(one.lost), new Map(one.digests)];
-  return [
-    ...other.has.filter(
-      (fact) => lost.has(fact) || (!isOneHistory && !has.has(fact) && !harmless.includes(fact)),
-    ),
-    ...other.digests.flatMap(([fact, digest]) => ((digests.get(fact) ?? digest) === digest ? [] : fact)),
-  ];
+  const [has, lost] = [new Set(one.has), new Set(one.lost)];
+  return other.has.filter(
+    (fact) => lost.has(fact) || (!isOneHistory && !has.has(fact) && !harmless.includes(fact)),
+  );
 }
 
 async function readHolders({

@@ -354,7 +354,7 @@ function requireNone(granted: readonly string[]): void {
   if (granted.length === 0) return;
   const more = granted.length > maxNamed ? ` and ${granted.length - maxNamed} more` : '';
   throw refusal(
-    `these differ between the sites, so pairing may undo a revocation: ${granted.slice(0, maxNamed).join(', ')}${more}; make them equal, or delete one of each two. If a site was restored, delete them there`,
+    `pairing may undo a revocation: ${granted.slice(0, maxNamed).join(', ')}${more}; make them equal, as with 's3d admin key remove', or delete each at the site where it is out of date`,
   );
 }
 

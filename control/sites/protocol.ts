@@ -310,7 +310,7 @@ export class OtherSite {
     const sent = await bucket
       .send({ method: 'POST', key: name, body: Buffer.from(encodeJson(body)), signal })
       .catch((error: unknown) => {
-        throw error instanceof RemoteError ? this.#explained(error) : error;
+        throw error instanceof RemoteError ? this.#explained(error, name) : error;
       });
     const answer = checkShape(
       calls[name].answer,
@@ -328,9 +328,13 @@ export class OtherSite {
   }
 
   /** The operator knows no bucket of this name. */
-  #explained(error: RemoteError): RemoteError {
+  #explained(error: RemoteError, name: CallName): RemoteError {
     const reason = error.message.slice(error.message.indexOf(siteBucket) + siteBucket.length);
     if (!error.message.includes(siteBucket)) return error;
+    if (name === 'hello' && error.code === 'InvalidAccessKeyId') {
+      const message = `site ${this.#remote} doesn't know this site's key (InvalidAccessKeyId), so no revocation passes between them; if one was unpaired, replaced or restored, run 's3d admin site pair' again`;
+      return new RemoteError(message, error);
+    }
     const isUnknown = ['InvalidBucketName', 'NoSuchBucket', 'MethodNotAllowed', 'NotImplemented'].includes(
       error.code,
     );

@@ -137,7 +137,7 @@ it('refuses a password that one site has replaced between two pairs', async () =
   await pair();
   await unpair();
   await setPassword(west, 'new');
-  await expect(pair()).rejects.toThrow(/user 'u1' of account 1 \(loginProfile\)/);
+  await expect(pair()).rejects.toThrow(/user 'u1' of account 1 \(loginProfile differs\)/);
 });
 
 it('repeats a new pairing before the first exchange', async () => {
