@@ -400,7 +400,7 @@ export class ShardStore implements ShardStorage {
           onBlock?.();
         },
       });
-      if (written.blocks.length >= MAX_BLOCKS) {
+      if (written.blocks.length + Number(written.last !== undefined) > MAX_BLOCKS) {
         throw new ShardInvalidError(`body: at most ${MAX_BLOCKS} blocks of ${blockSizeBytes} bytes`);
       }
       const { sizeBytes, checksum, blocks, last } = written;
