@@ -126,7 +126,7 @@ export abstract class Fleet extends CampaignCluster {
     await this.startProcess(name, { prefix, env, readyMs: 180_000, ...launch });
   }
 
-  /** Returns how a process starts if it runs the earlier release. That may lack the driver `tls`, so it gets `auto`. */
+  /** Returns how a process starts if it runs the earlier release. That may know neither the driver `tls` nor `keep_code`. */
   async #earlierLaunch(
     name: string,
     args: readonly string[],
@@ -136,7 +136,7 @@ export abstract class Fleet extends CampaignCluster {
     const at = args.indexOf('-config') + 1;
     const config = await readFile(args[at] ?? '', 'utf8');
     const file = this.configFile(`earlier-${name}`);
-    await writeFile(file, config.replace('driver = "tls"', 'driver = "auto"'));
+    await writeFile(file, config.replace('driver = "tls"', 'driver = "auto"').replace('keep_code = true', ''));
     return { command, args: args.with(at, file) };
   }
 
