@@ -5,7 +5,6 @@ import type { Values } from './entries.ts';
 import type { Stored } from './ledger.ts';
 import { digestOf, type OwnSite } from './own_site.ts';
 import type { AnswerOf, BodyOf, Holder } from './protocol.ts';
-import type { SharedSubject } from './shared_subject.ts';
 
 /** It does no harm if these come back. */
 const harmless = ['disabled', 'boundary', 'email', 'description'];
@@ -122,9 +121,9 @@ export async function hasAnyFact(
   return facts.some(([name, fact]) => found.get(name)?.values[fact] !== undefined);
 }
 
-/** Replaces ledgers by ones that have only what exists. Whatever is revoked from now on counts for the new pair. */
-export async function forgetPast(subjects: readonly SharedSubject[], signal: AbortSignal): Promise<void> {
-  for (const one of subjects) {
+/** Replaces the ledgers by ones that have only what exists. Whatever is revoked from now on counts for the new pair. */
+export async function forgetPast(site: OwnSite, signal: AbortSignal): Promise<void> {
+  for (const one of Object.values(site.shared)) {
     await one.ledger.clear();
     await one.scan({ agreedMs: 0, signal });
   }

@@ -209,7 +209,7 @@ export class Pairing {
       differing.push(...answer.differing);
       isApart ||= answer.isApart === true;
     }
-    requireNone(differing);
+    requireNone(differing, { isNew });
     return {
       past: { isNew, revoked: [], isOutdated: isApart && theirMs < ourMs },
       isOutdated: isApart && ourMs < theirMs,
@@ -238,11 +238,11 @@ export class Pairing {
     { isNew, isOutdated, signal }: { isNew: boolean; isOutdated: boolean; signal: AbortSignal },
   ): Promise<number | undefined> {
     const { engine, shared } = this.#site;
-    // The other site must take neither the deletions of an earlier pair, nor the stamps by which its backups are told.
-    if (isOutdated && !isNew) await forgetPast([shared.identities], signal);
+    // If the other site took these stamps, it couldn't tell the next backup of that earlier pair.
+    if (isOutdated && !isNew) await shared.identities.restamp('id');
     if (!isNew) return before?.beganMs;
     await engine.requireFormat(13);
-    await forgetPast(Object.values(shared), signal);
+    await forgetPast(this.#site, signal);
     return Math.floor(engine.clock());
   }
 
@@ -350,11 +350,15 @@ function requireSameBuckets(ours: Join['buckets'], theirs: Join['buckets']): voi
   );
 }
 
-function requireNone(granted: readonly string[]): void {
+function requireNone(granted: readonly string[], { isNew }: { isNew: boolean }): void {
   if (granted.length === 0) return;
+  // A site that still counts as paired would pass a deletion on.
+  const remedy = isNew
+    ? 'delete each at the site where it is out of date'
+    : 'replace the restored site by an empty store';
   const more = granted.length > maxNamed ? ` and ${granted.length - maxNamed} more` : '';
   throw refusal(
-    `pairing may undo a revocation: ${granted.slice(0, maxNamed).join(', ')}${more}; make them equal, as with 's3d admin key remove', or delete each at the site where it is out of date`,
+    `pairing may undo a revocation: ${granted.slice(0, maxNamed).join(', ')}${more}; make them equal, as with 's3d admin key remove', or ${remedy}`,
   );
 }
 

@@ -194,6 +194,19 @@ export class SharedSubject {
     return pulled;
   }
 
+  /** Gives this fact of all living entries a new stamp that remembers no earlier one. */
+  async restamp(factName: string): Promise<void> {
+    const view = await this.ledger.read();
+    const changes = new Map<string, Stored>();
+    for (const [name, stored] of view.entries) {
+      const fact = stored.entry[factName];
+      if (fact?.value === undefined) continue;
+      const entry = { ...stored.entry, [factName]: { ...fact, stamp: this.#newStamp(), past: [] } };
+      changes.set(name, { ...stored, entry });
+    }
+    await this.ledger.write(view, changes);
+  }
+
   /** Returns an entry as the other site gets it. What only stands in for a waiting change must never replace that change there. */
   told({ entry, awaited }: Stored): Entry {
     return withoutFact({ ...entry, ...wholesOf(entry, awaited) }, this.#ownFact);

@@ -105,27 +105,23 @@ it('refuses a later backup of the earlier pair after it has taken an older one',
   await expect(pair()).rejects.toThrow(/user 'u1'/);
 });
 
-it.each(['east', 'west'] as const)(
-  'deletes nothing if the operator deletes the named user at the restored %s',
-  async (side) => {
-    const sites = await withUser();
-    const { east, west, keys, hold, pair, unpair, exchange } = sites;
-    await hold(east, true);
-    await pair();
-    const rows = rowsOf(sites[side]);
-    await hold(east, false);
-    await pair();
-    await unpair();
-    await pair();
-    await sites[side].restart(rows);
-    await expect(pair()).rejects.toThrow(/user 'u1'/);
-    await changeIdentity(sites[side], { at, do: 'remove', name: 'u1' }, keys);
-    await exchange();
-    await pair();
-    for (const { iam } of [east, west])
-      expect(await iam.directory.change(testActor, (change) => change.get(u1))).toMatchObject({ groups: [] });
-  },
-);
+it.each(['east', 'west'] as const)('passes on the deletion of a user at the restored %s', async (side) => {
+  const sites = await withUser();
+  const { east, west, keys, hold, pair, unpair, exchange } = sites;
+  await hold(east, true);
+  await pair();
+  const rows = rowsOf(sites[side]);
+  await hold(east, false);
+  await pair();
+  await unpair();
+  await pair();
+  await sites[side].restart(rows);
+  await expect(pair()).rejects.toThrow(/user 'u1'.* replace the restored site/);
+  await changeIdentity(sites[side], { at, do: 'remove', name: 'u1' }, keys);
+  await exchange();
+  await pair();
+  for (const { sites } of [east, west]) expect(await sites.own.hasPrincipals()).toBe(false);
+});
 
 it('refuses a password that one site has replaced between two pairs', async () => {
   const { east, west, pair, unpair } = await withUser();
