@@ -136,7 +136,10 @@ export abstract class Fleet extends CampaignCluster {
     const at = args.indexOf('-config') + 1;
     const config = await readFile(args[at] ?? '', 'utf8');
     const file = this.configFile(`earlier-${name}`);
-    await writeFile(file, config.replace('driver = "tls"', 'driver = "auto"').replace('keep_code = true', ''));
+    await writeFile(
+      file,
+      config.replace('driver = "tls"', 'driver = "auto"').replace('keep_code = true', ''),
+    );
     return { command, args: args.with(at, file) };
   }
 
