@@ -10,7 +10,7 @@ let lastNumber = randomInt(2 ** 47);
  * snapshot from before a write lacks its number, whatever the write has changed.
  */
 export class Receipts {
-  /** Those of the writes that have succeeded. */
+  /** The receipt numbers of the successful writes. */
   readonly numbers: number[] = [];
 
   async write<T>(headers: RemoteHeaders, send: (headers: RemoteHeaders) => Promise<T>): Promise<T> {

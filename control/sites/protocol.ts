@@ -88,14 +88,14 @@ const report = z.object({
 /** Pairs of an identity and a fact that it has lost, as releases 0.20.0 to 0.22.0 tell them. Later ones send none. */
 const revoked = z.array(z.tuple([text, text]));
 
-/** What an identity has and has lost at one site, by the names of its facts. */
+/** An identity at one site. `has` and `lost` name its present and its removed facts, such as keys and memberships. */
 const holder = z.object({
   name: text,
   /** The stamps of its ID in the ledger. Two ledgers have none in common if a new pair has reset one of them. */
   origin: z.array(text),
   has: z.array(text),
   lost: z.array(text),
-  /** Of the facts whose values must be equal. */
+  /** Names and hashes of the facts whose values must be equal at both sites, such as a password. */
   digests: z.array(z.tuple([text, text])),
 });
 export type Holder = z.output<typeof holder>;

@@ -40,7 +40,7 @@ export class Sequence {
   readonly #startedMs: number;
   #running: Promise<unknown> = Promise.resolve();
   #next: Promise<Answer> | undefined;
-  /** Those that the next question asks for. */
+  /** The receipt numbers that the next `ping` asks the other site to confirm. */
   readonly #receipts: number[] = [];
 
   constructor(engine: EngineContext) {
