@@ -112,15 +112,6 @@ function holderOf(name: string, values: Values, { entry, incoming, awaited = {} 
   };
 }
 
-/** Returns whether an identity here has one of these facts. */
-export async function hasAnyFact(
-  { shared }: OwnSite,
-  facts: readonly (readonly [string, string])[],
-): Promise<boolean> {
-  const found = await shared.identities.subject.read();
-  return facts.some(([name, fact]) => found.get(name)?.values[fact] !== undefined);
-}
-
 /** Replaces the ledgers by ones that have only what exists. Whatever is revoked from now on counts for the new pair. */
 export async function forgetPast(site: OwnSite, signal: AbortSignal): Promise<void> {
   for (const one of Object.values(site.shared)) {

@@ -12,7 +12,7 @@ import { checkedEndpoint } from '../remotes/checks.ts';
 import type { RemoteControl } from '../remotes/remote_control.ts';
 import type { PairRequest } from './shapes.ts';
 import { factsOf, ruleObstacle } from './buckets.ts';
-import { forgetPast, hasAnyFact, pagesOfHolders, readPast } from './earlier_pair.ts';
+import { forgetPast, pagesOfHolders, readPast } from './earlier_pair.ts';
 import { prepareExpiry } from './old_versions.ts';
 import { mirrored, newOrder } from './orders.ts';
 import type { OwnSite } from './own_site.ts';
@@ -22,7 +22,7 @@ import type { DialectName } from '../../base/dialect/dialect.ts';
 import { dialectOfPair, takeDialect } from './dialect.ts';
 
 const maxNamed = 10;
-const needsRelease = 'one of the sites was paired before, so both need release 0.22.1 or later';
+const needsRelease = 'one of the sites may have been paired before, so both need release 0.22.1 or later';
 /** Number of buckets that are paired before the command ends. */
 const bucketsAtOnce = 500;
 const defaults = { compareSeconds: 7 * 86_400, sampleShare: 0.01 };
@@ -185,11 +185,7 @@ export class Pairing {
       throw error;
     });
     if (theirs?.hasLedger === undefined) {
-      const told = theirs && {
-        isNew: theirs.hasEnded,
-        revoked: [...theirs.revoked, ...(theirs.forgotten ?? [])],
-      };
-      await this.#requireNoPast(before, { theirs: told, signal });
+      await this.#requireNoPast(before, { theirs: theirs && { isNew: theirs.hasEnded }, signal });
       return { past: { isNew: false, revoked: [] }, isOutdated: false };
     }
     const ours = await readPast(this.#site);
@@ -219,12 +215,17 @@ export class Pairing {
   /** An earlier release would pass on what was deleted since the last pair ended, or give back what was revoked. */
   async #requireNoPast(
     before: Pair | undefined,
-    { theirs, signal }: { readonly theirs: Join['past']; readonly signal: AbortSignal },
+    {
+      theirs,
+      signal,
+    }: { readonly theirs: { readonly isNew: boolean } | undefined; readonly signal: AbortSignal },
   ): Promise<void> {
     const site = this.#site;
+    // Releases 0.20.0 to 0.22.0 may have forgotten revocations, and this store may be a backup from before them.
+    const mayRegain = theirs !== undefined && (await site.shared.identities.subject.read()).size > 0;
     const isSafe =
       before === undefined
-        ? !(await readPast(site)).hasEnded && !(await hasAnyFact(site, theirs?.revoked ?? []))
+        ? !(await readPast(site)).hasEnded && !mayRegain
         : await site.meet(before, { wantsQueue: false, signal }).then(
             () => true,
             (error: unknown) => (error instanceof RemoteError ? false : Promise.reject(error as Error)),

@@ -161,8 +161,6 @@ export const calls = {
     answer: z.object({
       hasEnded: z.boolean(),
       revoked,
-      /** Only release 0.22.0 has it. */
-      forgotten: revoked.optional(),
       /** The fields from here on are absent before release 0.22.1. */
       hasLedger: z.boolean().optional(),
       pairedMs: z.int().optional(),

@@ -153,3 +153,9 @@ it('refuses a site of release 0.22.0 that has taken what this one still has', as
   west.sites.answer = async () => ({ json });
   await expect(pair()).rejects.toThrow(/both need release 0.22.1/);
 });
+
+it('refuses a site of release 0.21, which has no record of what it has revoked in earlier pairs', async () => {
+  const { west, pair } = await withUser();
+  west.sites.answer = async () => ({ json: JSON.stringify({ hasEnded: false, revoked: [] }) });
+  await expect(pair()).rejects.toThrow(/both need release 0.22.1/);
+});
