@@ -25,6 +25,8 @@
  * mark   has one (8), lineage (16 bytes), point (64)                                    25 bytes
  * ```
  *
+ * A *has range* above 1 also says how many steps of 64 KiB the caller will ask for next, plus one. Older nodes ignore that.
+ *
  * Older nodes answer `shard.mark` and `shard.recent` like any unknown method, and so the last five.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../base/bytes/byte_codec.ts';
@@ -67,6 +69,7 @@ export const statBytes = 53;
 const version = 1;
 const contentIdBytes = 32;
 const keyBytes = contentIdBytes + 1;
+const followingStepBytes = 64 * 1024;
 const lineageBytes = 16;
 const markBytes = 1 + lineageBytes + 8;
 
@@ -205,7 +208,8 @@ export function decodePut(header: Uint8Array): { readonly key: ShardKey; readonl
 export function encodeGet(key: ShardKey, range: ByteRange | undefined): Uint8Array {
   return encode(keyBytes + 17, (out) => {
     writeKey(out, key);
-    out.u8(range === undefined ? 0 : 1);
+    const followingSteps = Math.ceil((range?.followingBytes ?? 0) / followingStepBytes);
+    out.u8(range === undefined ? 0 : Math.min(1 + followingSteps, 255));
     writeCount(out, range?.offset ?? 0);
     writeCount(out, range?.lengthBytes ?? 0);
   });
@@ -217,9 +221,10 @@ export function decodeGet(header: Uint8Array): {
 } {
   return decode(header, (input) => {
     const key = readKey(input);
-    const hasRange = input.u8() !== 0;
+    const hasRange = input.u8();
     const range = { offset: readCount(input), lengthBytes: readCount(input) };
-    return { key, range: hasRange ? range : undefined };
+    if (hasRange <= 1) return { key, range: hasRange === 1 ? range : undefined };
+    return { key, range: { ...range, followingBytes: (hasRange - 1) * followingStepBytes } };
   });
 }
 

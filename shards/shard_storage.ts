@@ -125,6 +125,8 @@ export interface DeleteOptions {
 export interface ByteRange {
   readonly offset: number;
   readonly lengthBytes: number;
+  /** About how many bytes after the range the caller will ask for next. A hard disk reads them ahead. Default 0. */
+  readonly followingBytes?: number | undefined;
 }
 
 export interface ShardStat extends ShardKey {

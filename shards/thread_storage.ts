@@ -11,7 +11,14 @@ import {
   ShardStoreError,
   StoreClosedError,
 } from './errors.ts';
-import type { BackgroundStorage, NewShard, ShardKey, ShardStorage, WantedShard } from './shard_storage.ts';
+import type {
+  BackgroundStorage,
+  ByteRange,
+  NewShard,
+  ShardKey,
+  ShardStorage,
+  WantedShard,
+} from './shard_storage.ts';
 import { CachedBlocks, type CachedBlocksHandle, type NearbyStorage } from './store/cached_blocks.ts';
 
 interface Offer extends Omit<ShardStorage, 'background'>, Omit<BackgroundStorage, 'put' | 'get'> {
@@ -107,13 +114,16 @@ export class ThreadStorage implements NearbyStorage {
   }
 
   #getBy(name: 'get' | 'backgroundGet'): ShardStorage['get'] {
-    return (shard, range) =>
-      this.#calls.call(name, keyOf(shard), range && { offset: range.offset, lengthBytes: range.lengthBytes });
+    return (shard, range) => this.#calls.call(name, keyOf(shard), range && rangeOf(range));
   }
 }
 
 function keyOf({ contentId, index }: ShardKey): ShardKey {
   return { contentId, index };
+}
+
+function rangeOf({ offset, lengthBytes, followingBytes }: ByteRange): ByteRange {
+  return { offset, lengthBytes, followingBytes };
 }
 
 function wantedOf({ contentId, index, sizeBytes }: WantedShard): WantedShard {

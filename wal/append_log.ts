@@ -1,8 +1,9 @@
 /**
  * A segmented, append-only log with group commit. `wal/FORMAT.md` describes the format.
  *
- * - An append resolves only after an fdatasync that covers it. If it rejects because the log has failed, the record may
- *   or may not exist after a restart, and the log accepts nothing more (a failed fsync is never retried).
+ * - An append resolves only after an fdatasync that covers it and all before it, unless it `defersSync`. If it rejects
+ *   because the log has failed, the record may or may not exist after a restart, and the log accepts nothing more (a
+ *   failed fsync is never retried).
  * - Records are read in the order in which they were appended.
  * - `read` and `scan` check every CRC before they return any data. Damage is reported; it is never returned as data and
  *   never skipped silently.
@@ -26,7 +27,7 @@ export interface AppendLog {
   readonly end: LogPoint;
   /** All segments, oldest first. The last one is active. */
   readonly segments: readonly SegmentInfo[];
-  /** Number of fdatasyncs since the log was opened, one per group of appends. */
+  /** Number of fdatasyncs since the log was opened, at most one per group of appends. */
   readonly syncs: number;
   /** Returns the free space of the log's disk. */
   freeBytes(): Promise<number>;
@@ -53,6 +54,11 @@ export interface AppendOptions {
    * space, all later ones are refused too, until the log is opened again. Default false.
    */
   readonly inOrder?: boolean;
+  /**
+   * Whether to resolve as soon as the records are written. They are durable only once a later append without this option
+   * has resolved, so nothing else may refer to them. Default false.
+   */
+  readonly defersSync?: boolean;
 }
 
 export interface ScanOptions {

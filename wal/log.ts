@@ -38,7 +38,7 @@ import {
 import { LogDisk } from './log_disk.ts';
 import { openLocked, type OpenParts } from './log_opening.ts';
 import { withDefaults, type LogOptions } from './log_options.ts';
-import { readRecord, readRun, scanSegments, type ReadSource } from './log_reader.ts';
+import { prefetch, readRecord, readRun, scanSegments, type ReadSource } from './log_reader.ts';
 import { detachNewest, type RecoveryReport } from './recovery.ts';
 import type { SegmentFiles } from './segment_files.ts';
 import { measureOlder } from './segment_sizes.ts';
@@ -58,13 +58,15 @@ interface WaitingAppend {
   readonly lengthBytes: number;
   readonly essential: boolean;
   readonly inOrder: boolean;
+  readonly defersSync: boolean;
   readonly resolve: (positions: readonly Position[]) => void;
   readonly reject: (error: Error) => void;
 }
 
-interface WaitingRoll {
-  readonly kind: 'roll';
-  readonly resolve: (segment: number) => void;
+/** Work that needs the active segment to itself. */
+interface WaitingStep {
+  readonly kind: 'step';
+  readonly run: () => Promise<void>;
   readonly reject: (error: Error) => void;
 }
 
@@ -89,8 +91,12 @@ export class Log implements AppendLog {
    * one.
    */
   #unproven = true;
+  /** Whether records of appends lie after `#end`, and not only an anchor. */
+  #hasUnsyncedRecords = false;
+  /** The next sequence number at the last call of `syncIfQuiet`. */
+  #quietSequence = 0;
 
-  #waiting: (WaitingAppend | WaitingRoll)[] = [];
+  #waiting: (WaitingAppend | WaitingStep)[] = [];
   #waitingBytes = 0;
   #syncs = 0;
   #readyWaiters: { readonly lengthBytes: number; readonly wake: () => void }[] = [];
@@ -162,6 +168,11 @@ export class Log implements AppendLog {
     return this.#syncs;
   }
 
+  /** Whether the disk behaves like a hard disk, on which a seek costs as much as reading a megabyte. */
+  get seeks(): boolean {
+    return this.disk.seeks;
+  }
+
   get segments(): readonly SegmentInfo[] {
     // Only the active segment still grows, so the others need no copy.
     return this.#files.list().with(-1, { ...this.#active.segment });
@@ -196,8 +207,8 @@ export class Log implements AppendLog {
       throw new LogBusyError(this.#waiting.length);
     }
     return new Promise((resolve, reject) => {
-      const { essential = false, inOrder = false } = options;
-      const append = { records: prepared, lengthBytes, essential, inOrder, resolve, reject };
+      const { essential = false, inOrder = false, defersSync = false } = options;
+      const append = { records: prepared, lengthBytes, essential, inOrder, defersSync, resolve, reject };
       this.#waiting.push({ kind: 'append', ...append });
       this.#waitingBytes += lengthBytes;
       this.#start();
@@ -227,6 +238,11 @@ export class Log implements AppendLog {
   /** Reads neighbouring records of one segment at once. For those that are undefined, `read` tells the reason. */
   readRun(positions: readonly Position[]): Promise<(StoredRecord | undefined)[]> {
     return readRun(this.#source, positions);
+  }
+
+  /** Brings a range of a segment into the page cache. It checks nothing, and leaves errors to the reads that follow. */
+  prefetch(range: Position): Promise<void> {
+    return prefetch(this.#source, range);
   }
 
   scan(from?: LogPoint, options: ScanOptions = {}): AsyncGenerator<ScanItem> {
@@ -270,12 +286,18 @@ export class Log implements AppendLog {
     this.#borrowedBytes = Math.min(bytes, Math.floor(this.#options.reserveBytes / 2));
   }
 
-  async roll(): Promise<number> {
-    this.#checkOpen();
-    return new Promise((resolve, reject) => {
-      this.#waiting.push({ kind: 'roll', resolve, reject });
-      this.#start();
+  roll(): Promise<number> {
+    return this.#step(async () => {
+      await this.#rollNow();
+      return this.#active.segment.id;
     });
+  }
+
+  /** Syncs what is written but not durable, if nothing was written since the last call. Call it every few seconds. */
+  async syncIfQuiet(): Promise<void> {
+    const isQuiet = this.#quietSequence === this.#nextSequence;
+    this.#quietSequence = this.#nextSequence;
+    if (isQuiet && this.#unsyncedBytes > 0) await this.#step(() => this.#syncWritten());
   }
 
   async dropSegment(id: number): Promise<void> {
@@ -307,8 +329,12 @@ export class Log implements AppendLog {
     // Wait until earlier appends are written. If a write hangs, this ends after the stall timeout.
     await this.#running;
     try {
-      if (this.failure === undefined && this.#unproven && !this.#active.segment.sealed)
-        await this.#writeAnchor();
+      if (this.failure === undefined && !this.#active.segment.sealed) {
+        await this.#syncWritten();
+        if (this.#unproven) await this.#writeAnchor({ defersSync: false });
+      }
+    } catch (error) {
+      throw this.#fail(error);
     } finally {
       await this.#summaries?.close();
       this.#released = this.disk.release();
@@ -322,6 +348,14 @@ export class Log implements AppendLog {
     if (this.#closing !== undefined) throw new LogClosedError();
   }
 
+  async #step<T>(action: () => Promise<T>): Promise<T> {
+    this.#checkOpen();
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ kind: 'step', run: () => action().then(resolve), reject });
+      this.#start();
+    });
+  }
+
   #start(): void {
     this.#running ??= this.#run();
   }
@@ -331,7 +365,7 @@ export class Log implements AppendLog {
     try {
       while (this.#waiting.length > 0 && this.#failure === undefined) {
         const next = this.#waiting[0];
-        if (next?.kind === 'roll') await this.#runRoll(next);
+        if (next?.kind === 'step') await this.#runStep(next);
         else await this.#runGroup();
         this.#wakeReady();
         // Gives callers whose append was just acknowledged the chance to join the next group.
@@ -343,13 +377,12 @@ export class Log implements AppendLog {
     this.#running = undefined;
   }
 
-  async #runRoll(roll: WaitingRoll): Promise<void> {
+  async #runStep(step: WaitingStep): Promise<void> {
     this.#waiting.shift();
     try {
-      await this.#rollNow();
-      roll.resolve(this.#active.segment.id);
+      await step.run();
     } catch (error) {
-      roll.reject(error instanceof LogFullError ? error : this.#fail(error));
+      step.reject(error instanceof LogFullError ? error : this.#fail(error));
     }
   }
 
@@ -358,7 +391,12 @@ export class Log implements AppendLog {
     if (group.length === 0) return;
     try {
       const records = this.#recordsOf(group);
-      const positions = (await this.#commit(records)).filter((_, at) => records[at]?.type !== INTERNAL_TYPE);
+      const defersSync = group.every((append) => append.defersSync);
+      const needsProof = !defersSync && this.#hasUnsyncedRecords;
+      const all = await this.#commit(records, { defersSync });
+      // Without a later record, recovery would take damage anywhere in this long range for a torn tail.
+      if (needsProof && this.#waiting.length === 0) await this.#writeAnchor({ defersSync: true });
+      const positions = all.filter((_, at) => records[at]?.type !== INTERNAL_TYPE);
       let from = 0;
       for (const append of group) {
         append.resolve(positions.slice(from, from + append.records.length));
@@ -419,7 +457,7 @@ export class Log implements AppendLog {
     let groupBytes = 0;
     let taken = 0;
     for (const next of this.#waiting) {
-      if (next.kind === 'roll') break;
+      if (next.kind === 'step') break;
       if (next.inOrder && this.#orderBrokenBy !== undefined) {
         next.reject(this.#orderBrokenBy);
       } else if (!enough && !next.essential) {
@@ -473,8 +511,15 @@ export class Log implements AppendLog {
     return freeBytes - Math.min(this.#waitingBytes, this.#options.maxGroupBytes) >= reserveBytes;
   }
 
-  /** Writes the records to the end of the active segment and makes them durable. */
-  async #commit(records: readonly PreparedRecord[]): Promise<readonly Position[]> {
+  get #unsyncedBytes(): number {
+    return this.#active.segment.sizeBytes - this.#end.offset;
+  }
+
+  /** Writes the records to the end of the active segment. Unless it may defer that, it makes the whole segment durable. */
+  async #commit(
+    records: readonly PreparedRecord[],
+    { defersSync = false } = {},
+  ): Promise<readonly Position[]> {
     const { segment, file } = this.#active;
     const encoded = encodeGroup(records, {
       identity: this.#identity,
@@ -482,28 +527,42 @@ export class Log implements AppendLog {
       sequence: this.#nextSequence,
       durable: this.#end,
     });
-    const write = async (): Promise<void> => {
-      try {
-        await file.writeDurably(encoded.pieces, segment.sizeBytes);
-      } catch (error) {
-        if (!isNoSpace(error)) throw error;
-        await file.truncate(segment.sizeBytes);
-        await file.dataSync();
-        throw new LogFullError('no space left', { cause: error });
-      }
-    };
-    await write();
-    this.#syncs++;
+    const syncsByWrite = !defersSync && this.#unsyncedBytes === 0;
+    try {
+      if (syncsByWrite) await file.writeDurably(encoded.pieces, segment.sizeBytes);
+      else await file.write(encoded.pieces, segment.sizeBytes);
+    } catch (error) {
+      if (!isNoSpace(error)) throw error;
+      await file.truncate(segment.sizeBytes);
+      await file.dataSync();
+      throw new LogFullError('no space left', { cause: error });
+    }
     segment.sizeBytes += encoded.lengthBytes;
     this.#free.bytes -= encoded.lengthBytes;
     this.#nextSequence += records.length;
-    this.#end = { segment: segment.id, offset: segment.sizeBytes };
     this.#unproven = true;
     for (const [place, position] of encoded.positions.entries()) {
       const record = records[place];
-      if (record !== undefined && record.type !== INTERNAL_TYPE) this.#summaries?.add(record, position);
+      if (record === undefined || record.type === INTERNAL_TYPE) continue;
+      this.#hasUnsyncedRecords = true;
+      this.#summaries?.add(record, position);
     }
+    if (syncsByWrite) this.#synced();
+    else if (!defersSync || this.#unsyncedBytes >= this.#options.maxUnsyncedBytes) await this.#syncWritten();
     return encoded.positions;
+  }
+
+  async #syncWritten(): Promise<void> {
+    if (this.#unsyncedBytes === 0) return;
+    await this.#active.file.dataSync();
+    this.#synced();
+  }
+
+  #synced(): void {
+    const { id, sizeBytes } = this.#active.segment;
+    this.#syncs++;
+    this.#end = { segment: id, offset: sizeBytes };
+    this.#hasUnsyncedRecords = false;
   }
 
   async #rollNow(): Promise<void> {
@@ -530,12 +589,12 @@ export class Log implements AppendLog {
     this.#unproven = false;
   }
 
-  async #writeAnchor(): Promise<void> {
+  async #writeAnchor(options: { readonly defersSync: boolean }): Promise<void> {
     try {
-      await this.#commit([prepareInternal(ANCHOR_PAYLOAD)]);
+      await this.#commit([prepareInternal(ANCHOR_PAYLOAD)], options);
     } catch (error) {
       // The anchor only helps recovery to tell damage from a torn tail. If there is no space, leave it out.
-      if (!(error instanceof LogFullError)) throw this.#fail(error);
+      if (!(error instanceof LogFullError)) throw error;
     }
   }
 

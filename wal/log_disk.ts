@@ -6,6 +6,8 @@ import type { LogOptions } from './log_options.ts';
 
 /** Read errors within this distance count as one place, because a scratch covers neighbouring sectors. */
 const PLACE_BYTES = 1024 * 1024;
+/** A hard disk needs longer for a sync. Only one that had nothing to write is quick, so it takes several to prove an SSD. */
+const QUICK_SYNCS = { ms: 2, inARow: 3 };
 
 /**
  * A log's use of its disk. It limits the threads that the log takes, notices a disk that hangs or can't be read, and
@@ -21,6 +23,7 @@ export class LogDisk {
   /** Places that could not be read since the last read that succeeded. */
   readonly #unreadable = new Set<string>();
   #isReleased = false;
+  #quickSyncs = 0;
 
   constructor(options: Required<LogOptions>, lock: DirectoryLock) {
     const { fileSystem: inner, stallTimeoutMs: timeoutMs } = options;
@@ -47,6 +50,12 @@ export class LogDisk {
     return this.#lock.wasSeized === true;
   }
 
+  /** See `Log.seeks`. */
+  get seeks(): boolean {
+    const { seeks } = this.#options;
+    return seeks === 'measure' ? this.#quickSyncs < QUICK_SYNCS.inARow : seeks;
+  }
+
   /**
    * Closes all files and then releases the lock. It first waits for the calls that are running, however long they hang:
    * a late write must not reach a file that was opened again, or whose descriptor has the same number.
@@ -71,6 +80,16 @@ export class LogDisk {
     return this.calls.runEssential(guard === undefined ? call : () => guard(call, { isDurable }));
   }
 
+  #sync(action: () => Promise<void>): Promise<void> {
+    const timed = async (): Promise<void> => {
+      const startMs = performance.now();
+      await action();
+      if (this.seeks)
+        this.#quickSyncs = performance.now() - startMs < QUICK_SYNCS.ms ? this.#quickSyncs + 1 : 0;
+    };
+    return this.#run(this.seeks ? timed : action, { isDurable: true });
+  }
+
   /** The log on a disk that is mounted over this one has files with the same names. */
   #pinned(path: string): string {
     return this.#lock.pinned?.pathOf(path) ?? path;
@@ -92,9 +111,8 @@ export class LogDisk {
             ? this.#refuse()
             : this.calls.run(() => this.#read(file, { path, target, position })),
         write: (pieces, position) => this.#run(() => file.write(pieces, position)),
-        dataSync: () => this.#run(() => file.dataSync(), { isDurable: true }),
-        writeDurably: (pieces, position) =>
-          this.#run(() => file.writeDurably(pieces, position), { isDurable: true }),
+        dataSync: () => this.#sync(() => file.dataSync()),
+        writeDurably: (pieces, position) => this.#sync(() => file.writeDurably(pieces, position)),
         truncate: (sizeBytes) => this.#run(() => file.truncate(sizeBytes)),
         size: () => this.#run(() => file.size()),
         // If the call is rejected before it starts, `release` closes the file.

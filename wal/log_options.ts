@@ -30,6 +30,10 @@ export interface LogOptions {
   readonly maxWaitingBytes?: number;
   /** Maximum size of a group commit, unless a single append is larger. Default 16 MiB. */
   readonly maxGroupBytes?: number;
+  /** Maximum bytes that are written without a sync. Recovery may have to write them again. Default 32 MiB. */
+  readonly maxUnsyncedBytes?: number;
+  /** What `Log.seeks` answers. With `measure`, it is true until the disk has synced quickly. Default false. */
+  readonly seeks?: boolean | 'measure';
   /** Size from which a group is padded to a block boundary. Default 128 KiB. */
   readonly minPaddedBytes?: number;
   /** Time after which a call to the disk that hasn't returned fails the log. Default 60 s. */
@@ -57,6 +61,8 @@ export function withDefaults(options: LogOptions): Required<LogOptions> {
     reserveBytes: 64 * MIB,
     maxWaitingBytes: 64 * MIB,
     maxGroupBytes: 16 * MIB,
+    maxUnsyncedBytes: 32 * MIB,
+    seeks: false,
     minPaddedBytes: minDirectBytes,
     stallTimeoutMs: 60_000,
     maxUnreadablePlaces: Infinity,

@@ -21,6 +21,7 @@ import { hasCode } from '../base/system_errors.ts';
 
 /** Maximum number of records for one call of `ScanOptions.prepare`. */
 const PREPARED_RECORDS = 512;
+const PREFETCH_STEP_BYTES = 2 * 1024 * 1024;
 
 export interface ReadSource {
   readonly files: SegmentFiles;
@@ -82,6 +83,24 @@ export async function readRun(
   // After an error, the system may still use the memory.
   if (count > 0) bufferPool.give(run.buffer);
   return records;
+}
+
+/** Reads a range and drops its bytes. Stops at a place that can't be read, and at a segment that is gone. */
+export async function prefetch(source: ReadSource, range: Position): Promise<void> {
+  const end = range.offset + range.lengthBytes;
+  // A short last step would make the system read further ahead.
+  const steps = Math.ceil(range.lengthBytes / PREFETCH_STEP_BYTES);
+  const scratch = bufferPool.take(Math.ceil(range.lengthBytes / steps));
+  try {
+    await source.files.withFile(range.segment, async (file) => {
+      for (let at = range.offset; at < end; at += scratch.length)
+        await file.read(scratch.subarray(0, end - at), at);
+    });
+    // After an error, the system may still use the memory.
+    bufferPool.give(scratch.buffer);
+  } catch (error) {
+    if (!hasCode(error, 'EIO') && !(error instanceof SegmentNotFoundError)) throw error;
+  }
 }
 
 function checkRecord(

@@ -75,7 +75,7 @@ export class Summaries {
     return true;
   }
 
-  /** Takes the next durable record of a segment, and copies what it needs. Does nothing without `begin`. */
+  /** Takes the next record of a segment, and copies what it needs. Does nothing without `begin`. */
   add({ type, key, pieces }: SummaryEntry, position: Position): void {
     const draft = this.#drafts.get(position.segment);
     if (draft === undefined || draft.isGivenUp) return;

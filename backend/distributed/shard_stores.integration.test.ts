@@ -32,7 +32,7 @@ function openNode(id: number): Promise<ShardStore> {
     directory: join(directory, `node-${id}`),
     stamp: { clusterId: 'test', nodeId: id },
     // Five nodes share one process, so each gets a fifth of the usual limit.
-    maxUnsyncedBytes: 2 * mib,
+    maxUnwrittenBytes: 2 * mib,
     log: { segmentSizeBytes: 64 * mib },
   });
 }

@@ -29,14 +29,16 @@ export interface FileSystem {
 export interface File {
   /** Reads from `position` until `target` is full or the file ends. Resolves with the number of bytes read. */
   read(target: Uint8Array, position: number): Promise<number>;
-  /** Writes all pieces, one after the other. Not durable before `dataSync`. */
+  /**
+   * Writes all pieces, one after the other. Not durable before `dataSync`. Only one write may run at a time. A large one
+   * that ends at a block boundary bypasses the page cache (`direct_io.ts`).
+   */
   write(pieces: readonly Uint8Array[], position: number): Promise<void>;
   /** Makes contents and length durable (fdatasync). */
   dataSync(): Promise<void>;
   /**
-   * Does the same as `write` and then `dataSync`, with one system call if possible. An `ENOSPC` error can then come
-   * from the write or from the sync. If it came from the sync, the next `dataSync` fails too. Only one call
-   * may run at a time. A large write that ends at a block boundary bypasses the page cache (`direct_io.ts`).
+   * Like `write`, but makes these bytes durable, with one system call if possible. Earlier writes may stay unsynced. An
+   * `ENOSPC` error can come from the write or from the sync. If it came from the sync, the next `dataSync` fails too.
    */
   writeDurably(pieces: readonly Uint8Array[], position: number): Promise<void>;
   truncate(sizeBytes: number): Promise<void>;

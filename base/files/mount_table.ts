@@ -34,11 +34,16 @@ export async function readMounts({ withSelfBound = false } = {}): Promise<Mount[
   return text === '' ? undefined : parseMounts(text, { withSelfBound });
 }
 
-/** Returns where a device, as `stat` names it, is mounted. That includes points that a later mount has covered. */
-export async function readPointsOf(device: number): Promise<string[]> {
+/** Returns the major and minor number of a device, as `stat` names it, in the form `8:16`. */
+export function deviceName(device: number): string {
   // This is the encoding of makedev(3).
   const bits = BigInt(device);
-  const name = `${(bits >> 8n) & 0xfffn}:${(bits & 0xffn) | ((bits >> 12n) & 0xffffff00n)}`;
+  return `${(bits >> 8n) & 0xfffn}:${(bits & 0xffn) | ((bits >> 12n) & 0xffffff00n)}`;
+}
+
+/** Returns where a device, as `stat` names it, is mounted. That includes points that a later mount has covered. */
+export async function readPointsOf(device: number): Promise<string[]> {
+  const name = deviceName(device);
   return fieldsOf(await readText(mountInfo)).flatMap(([, , one, , point = '']) =>
     one === name ? point : [],
   );

@@ -115,15 +115,18 @@ const maxCachedReadBytes = 513 * 1024;
 /** One read of so many goes to the thread pool anyway, or a scan of a cached file would never let the event loop turn. */
 const cachedReadsInARow = 64;
 let smallReads = 0;
+/** After a longer read, the system would read megabytes ahead, which in a log mostly belong to others. */
+const maxReadAheadBytes = maxCachedReadBytes;
 
 class NodeFile implements File {
   readonly #name: string;
   readonly #descriptor: number;
   #keepsAccessTime: boolean | undefined;
+  #longReads = 0;
   /** Second descriptor of the same file, with O_DSYNC. Opened on first use. */
   #synced: Promise<number> | undefined;
-  /** Third descriptor, with O_DIRECT too. Opened on first use. */
-  #directDescriptor: number | undefined;
+  /** Descriptors with O_DIRECT, by their other flags. Opened on first use. */
+  readonly #directDescriptors = new Map<number, number>();
   readonly #direct: DirectWrites;
   readonly #aligned = new AlignedMemory();
 
@@ -135,27 +138,35 @@ class NodeFile implements File {
 
   async read(target: Uint8Array, position: number): Promise<number> {
     if (this.#readCached(target, position)) return target.length;
-    let filled = 0;
-    while (filled < target.length) {
-      const count = await this.#readOnce(filled === 0 ? target : target.subarray(filled), position + filled);
-      if (count === 0) break;
-      filled += count;
+    const isLong = target.length > maxReadAheadBytes;
+    if (isLong && this.#longReads++ === 0) native?.allowReadAhead(this.#descriptor, false);
+    try {
+      let filled = 0;
+      while (filled < target.length) {
+        const count = await this.#readOnce(
+          filled === 0 ? target : target.subarray(filled),
+          position + filled,
+        );
+        if (count === 0) break;
+        filled += count;
+      }
+      return filled;
+    } finally {
+      if (isLong && --this.#longReads === 0) native?.allowReadAhead(this.#descriptor, true);
     }
-    return filled;
   }
 
-  write(pieces: readonly Uint8Array[], position: number): Promise<void> {
-    return writeAll(this.#descriptor, pieces, position);
+  async write(pieces: readonly Uint8Array[], position: number): Promise<void> {
+    if (this.#suitsDirectIo(pieces, position) && (await this.#writeDirectly(pieces, position, 0))) return;
+    await writeAll(this.#descriptor, pieces, position);
   }
 
   async writeDurably(pieces: readonly Uint8Array[], position: number): Promise<void> {
-    let end = position;
-    for (const piece of pieces) end += piece.length;
-    if (this.#direct.isPossible && end - position >= minDirectBytes && end % directAlignBytes === 0) {
-      if (await this.#writeDirectly(pieces, position)) return;
-    }
+    const { O_DSYNC } = fs.constants;
+    if (this.#suitsDirectIo(pieces, position) && (await this.#writeDirectly(pieces, position, O_DSYNC)))
+      return;
     if (!canWriteSynced || pieces.length > maxSyncedPieces) {
-      await this.write(pieces, position);
+      await writeAll(this.#descriptor, pieces, position);
       try {
         await this.dataSync();
       } catch (error) {
@@ -165,19 +176,24 @@ class NodeFile implements File {
       }
       return;
     }
-    this.#synced ??= openDescriptor(this.#name, fs.constants.O_WRONLY | fs.constants.O_DSYNC);
+    this.#synced ??= openDescriptor(this.#name, fs.constants.O_WRONLY | O_DSYNC);
     await writeAll(await this.#synced, pieces, position);
   }
 
-  /** Writes and syncs whole blocks by direct I/O. Returns false if that isn't possible. */
-  async #writeDirectly(pieces: readonly Uint8Array[], position: number): Promise<boolean> {
-    const { O_WRONLY, O_DSYNC, O_DIRECT } = fs.constants;
+  #suitsDirectIo(pieces: readonly Uint8Array[], position: number): boolean {
+    let end = position;
+    for (const piece of pieces) end += piece.length;
+    return this.#direct.isPossible && end - position >= minDirectBytes && end % directAlignBytes === 0;
+  }
+
+  /** Writes whole blocks by direct I/O. Returns false if that isn't possible. */
+  async #writeDirectly(pieces: readonly Uint8Array[], position: number, flags: number): Promise<boolean> {
+    const { O_WRONLY, O_DIRECT } = fs.constants;
     const start = position - (position % directAlignBytes);
     try {
-      const descriptor = (this.#directDescriptor ??= await openDescriptor(
-        this.#name,
-        O_WRONLY | O_DSYNC | O_DIRECT,
-      ));
+      const descriptor =
+        this.#directDescriptors.get(flags) ?? (await openDescriptor(this.#name, O_WRONLY | O_DIRECT | flags));
+      this.#directDescriptors.set(flags, descriptor);
       // The beginning of the first block is written again as it is. The page cache does the same.
       const before = Buffer.alloc(position - start);
       if (before.length > 0) await this.read(before, start);
@@ -215,7 +231,7 @@ class NodeFile implements File {
     // Ignore an error on opening: the write that needed the descriptor has already reported it.
     const synced = await this.#synced?.catch(() => undefined);
     const errors: unknown[] = [];
-    for (const descriptor of [this.#descriptor, synced, this.#directDescriptor]) {
+    for (const descriptor of [this.#descriptor, synced, ...this.#directDescriptors.values()]) {
       // An error must not leave the other descriptors open: the disk could not be unmounted.
       if (descriptor !== undefined)
         await closeDescriptor(descriptor).catch((error: unknown) => errors.push(error));

@@ -29,6 +29,8 @@ export interface Native extends UdpOptions {
   preferHugePages(address: bigint, lengthBytes: number): void;
   /** Prepares a file for `readCached`: a new access time would have to wait for the disk. Returns whether that worked. */
   keepAccessTime(descriptor: number): boolean;
+  /** Says whether the system may read more of a file than a call asks for, as it does at first. */
+  allowReadAhead(descriptor: number, isAllowed: boolean): void;
   /** Fills the targets if the page cache has all their bytes. After false, an ordinary read gets them, or the reason. */
   readCached(descriptor: number, targets: Targets, position: number): boolean;
   /** Opens, reads and closes a file of a local file system, if its path is cached too. */
@@ -53,6 +55,7 @@ const signatures = {
   madvise: { arguments: ['pointer', 'u64', 'i32'], return: 'i32' },
   malloc_trim: { arguments: ['u64'], return: 'i32' },
   memfd_create: { arguments: ['pointer', 'u32'], return: 'i32' },
+  posix_fadvise: { arguments: ['i32', 'i64', 'i64', 'i32'], return: 'i32' },
   preadv2: { arguments: ['i32', 'pointer', 'i32', 'i64', 'i32'], return: 'i32' },
   sendto: { arguments: ['i32', 'pointer', 'u64', 'i32', 'pointer', 'u32'], return: 'i32' },
   setsockopt: { arguments: ['i32', 'i32', 'i32', 'pointer', 'u32'], return: 'i32' },
@@ -85,6 +88,8 @@ const MADV_HUGEPAGE = 14;
 const MFD_CLOEXEC = 1;
 const MFD_ALLOW_SEALING = 2;
 const O_CLOEXEC = 0o2000000;
+const POSIX_FADV_NORMAL = 0;
+const POSIX_FADV_RANDOM = 1;
 const RESOLVE_CACHED = 0x20n;
 const RWF_NOWAIT = 8;
 const SO_SNDTIMEO = 21;
@@ -145,6 +150,8 @@ function callsOf(ffi: Ffi, libc: Libc): Native {
       if (pageBytes === 4096) libc.madvise(address, BigInt(lengthBytes), MADV_HUGEPAGE);
     },
     keepAccessTime: (descriptor) => libc.fcntl(descriptor, F_SETFL, constants.O_NOATIME) === 0,
+    allowReadAhead: (descriptor, isAllowed) =>
+      void libc.posix_fadvise(descriptor, 0n, 0n, isAllowed ? POSIX_FADV_NORMAL : POSIX_FADV_RANDOM),
     readCached,
     readCachedFile: (path, targets, position) => {
       const descriptor = libc.syscall(SYS_OPENAT2, AT_FDCWD, path, how, BigInt(how.byteLength));

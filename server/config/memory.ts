@@ -6,7 +6,7 @@ import { memoryBudget, memoryOfThreads, type ThreadPlan } from './threads.ts';
 const kib = 1024;
 const mib = 1024 * kib;
 /** Shares of the memory that threads and caches leave. The rest is for connections, waiting requests and garbage. */
-const shares = { transfers: 0.35, writes: 0.08, readAhead: 0.08 };
+const shares = { transfers: 0.35, writes: 0.08, readAhead: 0.08, runs: 0.12 };
 /** Share of the budget that is divided like that even if the config's threads and caches leave less. */
 const leastSpareShare = 1 / 8;
 /** Memory of the thread that keeps the Level databases of a disk apart from those of the others. */
@@ -23,6 +23,8 @@ export interface MemoryPlan {
   readonly fileRunBytes: number;
   /** Whether large content gets the blocks of smaller content, which halves what its upload holds. */
   readonly avoidsBigBlocks: boolean;
+  /** Memory in which a shard node on a hard disk gathers the blocks of simultaneous uploads. */
+  readonly runBytesPerDisk: number;
   /**
    * Limits of each thread that serves requests. Connections are spread evenly, so the threads need no common counts.
    * Whoever lowers the number of threads replaces them, before the backend is opened.
@@ -63,6 +65,10 @@ export function memoryPlan(
     poolBytes: Math.floor(spareBytes * (shares.transfers + shares.writes + shares.readAhead)),
     fileRunBytes: isSmall ? 256 * kib : mib,
     avoidsBigBlocks: isSmall,
+    runBytesPerDisk: Math.min(
+      64 * mib,
+      Math.floor((shares.runs * spareBytes) / Math.max(roles.nodes.length, 1)),
+    ),
     ofThread: {
       transferBytes: part(shares.transfers),
       writeBytes: Math.min(512 * mib, part(shares.writes)),

@@ -1,5 +1,6 @@
 import { observedFileSystem } from '../../base/files/disk_observer.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
+import { seeksAt } from '../../base/files/rotation.ts';
 import { given } from '../../base/given.ts';
 import { listenTransport, type ListenOptions, type ReloadableServer } from '../../transport/server.ts';
 import { scrubHandlers } from '../../shards/scrub_protocol.ts';
@@ -36,7 +37,7 @@ import { minioHandlers } from './minio_calls.ts';
 
 const watchMs = 500;
 /** Memory limit for data that isn't on disk yet, for each of the stores that share a process and probably a disk. */
-const sharedUnsyncedBytes = 2 * 1024 * 1024;
+const sharedUnwrittenBytes = 2 * 1024 * 1024;
 
 /**
  * Opens a shard node on this thread, and listens for other processes. A process that runs all nodes of the config needs
@@ -140,7 +141,9 @@ async function openStore(context: DiskContext, node: NodeConfig): Promise<ShardS
   });
   const hasOwnDisk = node.require_mark === true;
   const store = await openStampedStore(node.path, stamp, {
-    ...(roles.isWholeStore && !hasOwnDisk ? { maxUnsyncedBytes: sharedUnsyncedBytes } : {}),
+    ...(roles.isWholeStore && !hasOwnDisk ? { maxUnwrittenBytes: sharedUnwrittenBytes } : {}),
+    log: { seeks: await seeksAt(node.path) },
+    ...given({ runMemoryBytes: context.memory?.runBytesPerDisk }),
     fileSystem: observedFileSystem(fileSystem, disk),
     ...given({ thread: context.sharedThread }),
     offersCachedBlocks: true,

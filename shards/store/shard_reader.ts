@@ -12,6 +12,7 @@ import {
   RECORD_BLOCK,
   type LiveEntry,
 } from './shard_format.ts';
+import { RunPrefetcher } from './run_prefetcher.ts';
 import type { ShardIndex } from './shard_index.ts';
 import type { ByteRange } from '../shard_storage.ts';
 
@@ -34,9 +35,11 @@ interface ShardReaderOptions {
 /** Reads shards block by block. If compaction moves a block meanwhile, reads it from its new position. */
 export class ShardReader {
   readonly #options: ShardReaderOptions;
+  readonly #prefetcher: RunPrefetcher;
 
   constructor(options: ShardReaderOptions) {
     this.#options = options;
+    this.#prefetcher = new RunPrefetcher(options.log);
   }
 
   /**
@@ -53,6 +56,8 @@ export class ShardReader {
     const end = range.offset + range.lengthBytes;
     const first = Math.floor(range.offset / blockSizeBytes);
     const last = Math.floor((end - 1) / blockSizeBytes);
+    const wantedEnd = Math.min(end + (range.followingBytes ?? 0), entry.sizeBytes);
+    const lastWanted = Math.floor((wantedEnd - 1) / blockSizeBytes);
     const ahead: Promise<Uint8Array>[] = [];
     let next = first;
     for (let number = first; number <= last; number += 1) {
@@ -72,7 +77,10 @@ export class ShardReader {
         continue;
       }
       for (; next <= last && next <= number + this.#options.readAheadBlocks; next += 1) {
-        const block = this.#readBlock(shardKey, entry, next);
+        const block =
+          this.#options.log.seeks && lastWanted > first
+            ? this.#readInRun(shardKey, entry, { first: next, last: lastWanted })
+            : this.#readBlock(shardKey, entry, next);
         // If the reader stops early, nobody awaits this promise; prevent an unhandled rejection.
         block.catch(() => undefined);
         ahead.push(block);
@@ -104,6 +112,16 @@ export class ShardReader {
       return undefined;
     }
     return run;
+  }
+
+  async #readInRun(
+    shardKey: Uint8Array,
+    entry: LiveEntry,
+    wanted: { readonly first: number; readonly last: number },
+  ): Promise<Uint8Array> {
+    this.#options.checkOpen();
+    await this.#prefetcher.fetch(entry, wanted);
+    return this.#readBlock(shardKey, entry, wanted.first);
   }
 
   async #readBlock(shardKey: Uint8Array, entry: LiveEntry, number: number): Promise<Uint8Array> {

@@ -221,7 +221,7 @@ describe('ShardStore', () => {
   });
 
   it('keeps memory bounded while a put is faster than the disk', async () => {
-    const store = await open({ maxUnsyncedBytes: 4000 });
+    const store = await open({ maxUnwrittenBytes: 4000 });
     let given = 0;
     async function* fast(): AsyncGenerator<Uint8Array> {
       for (let at = 0; at < 50; at += 1) {

@@ -7,6 +7,7 @@ import { candidates, compactSegment, type CompactedSegment, type CompactionSourc
 import { DamagedShards } from './damaged_shards.ts';
 import { DiskPace, type SharedThread } from './disk_pace.ts';
 import { minDirectBytes } from '../../base/files/direct_io.ts';
+import { GatheredRuns } from './gathered_runs.ts';
 import type { FileSystem } from '../../base/files/file_system.ts';
 import { isOnLocalFileSystem } from '../../base/files/local_file_system.ts';
 import { MAX_PAYLOAD_BYTES } from '../../wal/format.ts';
@@ -90,10 +91,12 @@ export interface ShardStoreOptions {
   readonly onReindex?: OnReindex;
   /** Called once for each shard that is found to be damaged. */
   readonly onDamage?: () => void;
-  /** Interval for writing the index. Default 1 s. With 0, it is written only by `checkpoint`. */
+  /** Interval for writing the index. Default 1 s, and longer if the log `seeks`. With 0, it is written only by `checkpoint`. */
   readonly flushIntervalMs?: number;
   /** Maximum bytes of one put that are being written at the same time. Default 8 MiB. */
-  readonly maxUnsyncedBytes?: number;
+  readonly maxUnwrittenBytes?: number;
+  /** Memory in which simultaneous puts gather long runs, if the log `seeks`. Default 64 MiB. */
+  readonly runMemoryBytes?: number;
   /** Number of blocks to read ahead. Default 2. */
   readonly readAheadBlocks?: number;
   /**
@@ -106,6 +109,8 @@ export interface ShardStoreOptions {
     | 'reserveBytes'
     | 'maxWaitingBytes'
     | 'maxGroupBytes'
+    | 'maxUnsyncedBytes'
+    | 'seeks'
     | 'minPaddedBytes'
     | 'stallTimeoutMs'
     | 'maxOpenFiles'
@@ -141,6 +146,8 @@ const WAITING_BYTES = 8 * MIB;
 const GROUP_BYTES = 4 * MIB;
 /** An index up to this size is checked before the store opens, also with `defersChecks`. */
 const FOREGROUND_CHECK_BYTES = 4 * MIB;
+/** A hard disk needs two seeks for each write of the index, so it gets them this many times less often. */
+const SEEKING_FLUSH_FACTOR = 5;
 const MAX_BLOCKS = 1 << 20;
 /** Limits of the log for `canFailAlone`. */
 const FAILING_ALONE = { stallTimeoutMs: 10_000, maxUnreadablePlaces: 16 };
@@ -176,7 +183,8 @@ export class ShardStore implements ShardStorage {
   readonly cachedBlocks: CachedBlocks | undefined;
   readonly #log: Log;
   readonly #index: ShardIndex;
-  readonly #maxUnsyncedBytes: number;
+  readonly #maxUnwrittenBytes: number;
+  readonly #runs: GatheredRuns;
   readonly #timer: NodeJS.Timeout | undefined;
   /** For each append that is not in the index yet: the end of the log when the append began. */
   readonly #unapplied = new Set<LogPoint>();
@@ -216,7 +224,8 @@ export class ShardStore implements ShardStorage {
     this.#lineage = parts.lineage;
     this.#startCheck = parts.startCheck;
     this.#damaged = new DamagedShards(options.onDamage);
-    this.#maxUnsyncedBytes = options.maxUnsyncedBytes ?? 8 * MIB;
+    this.#maxUnwrittenBytes = options.maxUnwrittenBytes ?? 8 * MIB;
+    this.#runs = new GatheredRuns(() => (parts.log.seeks ? (options.runMemoryBytes ?? 64 * MIB) : 0));
     this.#reader = new ShardReader({
       log: parts.log,
       index: parts.index,
@@ -228,9 +237,11 @@ export class ShardStore implements ShardStorage {
     this.recovery = { log: parts.log.recovery, replay: parts.replay };
     const intervalMs = options.flushIntervalMs ?? 1000;
     if (intervalMs > 0) {
+      let ticks = 0;
       this.#timer = setInterval(() => {
-        // The index remembers the failure and refuses all further operations.
-        this.checkpoint().catch(() => undefined);
+        if (this.#log.seeks && ++ticks % SEEKING_FLUSH_FACTOR !== 0) return;
+        // The index and the log remember a failure and refuse all further operations.
+        void Promise.allSettled([this.checkpoint(), this.#log.syncIfQuiet()]);
       }, intervalMs);
       this.#timer.unref();
     }
@@ -393,7 +404,8 @@ export class ShardStore implements ShardStorage {
         shardKey,
         putId,
         blockSizeBytes,
-        maxUnsyncedBytes: this.#maxUnsyncedBytes,
+        maxUnwrittenBytes: this.#maxUnwrittenBytes,
+        runs: this.#runs,
         body,
         onBlock: () => {
           progress.sizeBytes += blockSizeBytes;
@@ -443,7 +455,7 @@ export class ShardStore implements ShardStorage {
     const shardKey = checkShard(shard);
     const entry = await liveEntry(this.#index, shardKey);
     if (entry === undefined) throw new ShardNotFoundError(shard);
-    const { offset, lengthBytes } = range ?? { offset: 0, lengthBytes: entry.sizeBytes };
+    const { offset, lengthBytes, followingBytes } = range ?? { offset: 0, lengthBytes: entry.sizeBytes };
     if (!isCount(offset) || !isCount(lengthBytes) || offset + lengthBytes > entry.sizeBytes) {
       throw new ShardInvalidError(
         `range: within 0 to ${entry.sizeBytes} expected, got ${lengthBytes} bytes from ${offset}`,
@@ -451,7 +463,7 @@ export class ShardStore implements ShardStorage {
     }
     return {
       stat: statOf(shardKey, entry),
-      body: this.#reader.read(shardKey, entry, { offset, lengthBytes, onBlock }),
+      body: this.#reader.read(shardKey, entry, { offset, lengthBytes, followingBytes, onBlock }),
     };
   }
 
@@ -557,7 +569,7 @@ export class ShardStore implements ShardStorage {
     return this.#index.position;
   }
 
-  /** Writes the index, so that the next start has little to replay. Also runs automatically every second. */
+  /** Writes the index, so that the next start has little to replay. Also runs by itself; see `flushIntervalMs`. */
   async checkpoint(): Promise<void> {
     await this.#index.flush(() => {
       let least = this.#log.end;
@@ -592,7 +604,8 @@ export class ShardStore implements ShardStorage {
    */
   async sealDead(minDeadFraction: number): Promise<boolean> {
     this.#checkOpen();
-    const { segment, offset: sizeBytes } = this.#log.end;
+    const { segment } = this.#log.end;
+    const sizeBytes = this.#log.segments.at(-1)?.sizeBytes ?? 0;
     // A put that began in an earlier segment holds up compaction. Sealing would only make small segments until it ends.
     if (this.#firstUnsettledSegment() < segment) return false;
     let liveBytes = this.#index.liveBytesOf(segment);

@@ -3,13 +3,14 @@ import { crc32 } from '../../base/bytes/crc32.ts';
 import { CRC32, CrcCombiner } from '../../base/bytes/crc_combine.ts';
 import type { LogRecord } from '../../wal/append_log.ts';
 import type { Log } from '../../wal/log.ts';
+import type { GatheredRuns } from './gathered_runs.ts';
 import { encodeBlockKey, RECORD_BLOCK, type BlockPlace } from './shard_format.ts';
 
 const combiner = new CrcCombiner(CRC32);
 
 type BlockRecord = LogRecord & { readonly payload: readonly Uint8Array[] };
 
-/** Returns the lent memory of a block that is durable. */
+/** Returns the lent memory of a block that is written. */
 export function releaseBlock(block: BlockRecord): void {
   for (const piece of block.payload) bufferPool.sent(piece);
 }
@@ -25,8 +26,8 @@ interface WrittenBody {
 }
 
 /**
- * Cuts a body into blocks and appends them, except a short last one or the only one. At most `maxUnsyncedBytes` (or one block) are being written
- * at the same time. The blocks stay invisible until a close record refers to them.
+ * Cuts a body into blocks and appends them, except a short last one or the only one. It takes no further block while more
+ * than `maxUnwrittenBytes` wait for the log. The blocks stay invisible, and need no sync, until a close record refers to them.
  */
 export async function writeBody(
   log: Log,
@@ -34,7 +35,8 @@ export async function writeBody(
     readonly shardKey: Uint8Array;
     readonly putId: number;
     readonly blockSizeBytes: number;
-    readonly maxUnsyncedBytes: number;
+    readonly maxUnwrittenBytes: number;
+    readonly runs: GatheredRuns;
     readonly body: AsyncIterable<Uint8Array>;
     /** Called before a block is appended. */
     readonly onBlock: () => void;
@@ -69,14 +71,13 @@ export async function writeBody(
     payloadCrc = 0;
     return record;
   };
-  const appendBlock = (): void => {
-    const [place, record] = [number, nextRecord()];
+  const appendBlock = (place: number, record: BlockRecord): void => {
     const settle = (): void => {
       underwayBytes -= blockSizeBytes;
       wake?.();
     };
     underwayBytes += blockSizeBytes;
-    log.append([record]).then(
+    log.append([record], { defersSync: true }).then(
       ([position]) => {
         releaseBlock(record);
         if (position !== undefined) blocks[place] = { segment: position.segment, offset: position.offset };
@@ -94,6 +95,7 @@ export async function writeBody(
       wake();
     });
 
+  const run = put.runs.open();
   try {
     for await (const chunk of put.body) {
       sizeBytes += chunk.length;
@@ -101,10 +103,11 @@ export async function writeBody(
       // A shard of one block shares its sync with the close record. Other blocks don't wait for the next chunk.
       while (rest.length > 0 || (piecesBytes === blockSizeBytes && number > 0)) {
         if (piecesBytes === blockSizeBytes) {
-          // Unless the log is busy, the blocks of a chunk are appended without a pause, and share a write and a sync.
+          // Unless the log is busy, the blocks of a chunk are appended without a pause, and share a write.
           if (!log.isReady) await log.ready(blockSizeBytes);
-          appendBlock();
-          if (underwayBytes > put.maxUnsyncedBytes) await untilUnderway(put.maxUnsyncedBytes);
+          const [place, record] = [number, nextRecord()];
+          run.add(blockSizeBytes, () => appendBlock(place, record));
+          if (underwayBytes > put.maxUnwrittenBytes) await untilUnderway(put.maxUnwrittenBytes);
           if (failure !== undefined) throw failure.cause;
           continue;
         }
@@ -115,7 +118,9 @@ export async function writeBody(
         rest = rest.subarray(taken.length);
       }
     }
+    run.flush();
   } finally {
+    run.close();
     // Also a put that fails waits for its appends, because they use the caller's memory.
     if (underwayBytes > 0) await untilUnderway(0);
   }

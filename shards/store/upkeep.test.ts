@@ -152,7 +152,7 @@ describe('Upkeep', () => {
       await end.promise;
     }
     const putting = store.put(shard(2), OPTIONS, slow());
-    await expect.poll(() => store.log.end.offset).toBeGreaterThan(100_000);
+    await expect.poll(() => store.log.segments.at(-1)?.sizeBytes).toBeGreaterThan(100_000);
     expect(await store.sealDead(0.5)).toBe(false);
     for (const isSealed of [true, false]) {
       await put(3, 200_000);

@@ -32,7 +32,7 @@ async function open({ usesPorts }: { usesPorts: boolean }) {
         directory: join(directory, `node-${nodeId}`),
         stamp: { clusterId: 'test', nodeId },
         // Five nodes in one process: together they hold about what one usually may.
-        maxUnsyncedBytes: 1024 * 1024,
+        maxUnwrittenBytes: 1024 * 1024,
         offersCachedBlocks: usesPorts,
       }),
     ),

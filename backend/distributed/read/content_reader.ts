@@ -14,6 +14,8 @@ import { WindowReader } from './window_reader.ts';
 
 /** A client that takes less than this, after a grace time, gains nothing from reading ahead. */
 const slowClient = { bytesPerMs: 1000, graceMs: 1000 };
+/** Size from which the time of a read is that of its bytes, not that of a seek. */
+const longReadBytes = 4 * 1024 * 1024;
 /** Pause before stripes are requested again because too few nodes answered. */
 const retryPauseMs = 250;
 /** Deadline for asking the metadata whether content has moved. */
@@ -59,6 +61,8 @@ export async function readContent(options: ContentReaderOptions): Promise<AsyncI
 interface OpenWindow {
   readonly plan: WindowPlan;
   readonly reservedBytes: number;
+  /** Bytes of the range after this window. */
+  readonly followingBytes: number;
   reader: WindowReader;
 }
 
@@ -155,13 +159,25 @@ class ContentReader {
   }
 
   #openWindow(plan: WindowPlan, reservedBytes: number): void {
-    this.#open.push({ plan, reservedBytes, reader: this.#fetch(plan) });
     this.#plannedBytes += plan.lengthBytes;
+    const window = { plan, reservedBytes, followingBytes: this.#rest().lengthBytes };
+    this.#open.push({ ...window, reader: this.#fetch(window) });
   }
 
-  #fetch({ parts }: WindowPlan): WindowReader {
-    const { content, codec, clock, timing, hedgeDelay, slowNodes, nodes } = this.#options;
-    return new WindowReader({ content, codec, nodes: nodes(), parts, clock, timing, hedgeDelay, slowNodes });
+  #fetch({ plan, followingBytes }: Omit<OpenWindow, 'reader'>): WindowReader {
+    const { content, codec, clock, timing, hedgeDelay, slowNodes, nodes, range } = this.#options;
+    return new WindowReader({
+      content,
+      codec,
+      nodes: nodes(),
+      parts: plan.parts,
+      followingBytes,
+      isLong: range.lengthBytes > longReadBytes,
+      clock,
+      timing,
+      hedgeDelay,
+      slowNodes,
+    });
   }
 
   /**
@@ -184,7 +200,7 @@ class ContentReader {
         this.#reportFaults(window);
         await sleep(retryPauseMs, { clock, ...given({ signal }) });
         signal?.throwIfAborted();
-        window.reader = this.#fetch(window.plan);
+        window.reader = this.#fetch(window);
       }
     }
   }

@@ -7,6 +7,12 @@ import type { Timing } from '../ports.ts';
 const meanWeight = 1 / 8;
 const deviationWeight = 1 / 4;
 /**
+ * Share of `maxHedgeMs` that a long read waits in any case. Most of its blocks come from the page cache at once, so the
+ * averages don't show how long a hard disk that is only busy takes for the first block of a run.
+ */
+const longReadShare = 1 / 4;
+
+/**
  * Decides when a block is late and another shard should be requested. The limit follows the recent response times of
  * all nodes. Each process has one instance.
  */
@@ -32,9 +38,9 @@ export class HedgeDelay {
   }
 
   /** Time to wait for a block before another shard is requested, if the budget allows it. */
-  get lateMs(): number {
+  lateMs({ isLong }: { readonly isLong: boolean }): number {
     const { hedgeMs, minHedgeMs, maxHedgeMs } = this.#timing;
-    if (this.#meanMs === undefined) return hedgeMs;
-    return Math.min(Math.max(this.#meanMs + 4 * this.#deviationMs, minHedgeMs), maxHedgeMs);
+    const measuredMs = this.#meanMs === undefined ? hedgeMs : this.#meanMs + 4 * this.#deviationMs;
+    return Math.min(Math.max(measuredMs, isLong ? longReadShare * maxHedgeMs : minHedgeMs), maxHedgeMs);
   }
 }

@@ -15,6 +15,8 @@ interface ShardFetchOptions {
   readonly offset: number;
   /** Length of each cut, and the number of the stripe part for which it is read. */
   readonly cuts: readonly { readonly part: number; readonly lengthBytes: number }[];
+  /** See `ByteRange`. */
+  readonly followingBytes?: number;
   readonly clock: Clock;
   readonly onCut: (
     fetch: ShardFetch,
@@ -96,7 +98,8 @@ export class ShardFetch {
   async #receive(): Promise<void> {
     const { node, storage = node.storage, contentId, index, offset, cuts, shardBytes, clock } = this.#options;
     const lengthBytes = cuts.reduce((sum, cut) => sum + cut.lengthBytes, 0);
-    const { stat, body } = await storage.get({ contentId, index }, { offset, lengthBytes });
+    const { followingBytes } = this.#options;
+    const { stat, body } = await storage.get({ contentId, index }, { offset, lengthBytes, followingBytes });
     const iterator = body[Symbol.asyncIterator]();
     if (this.#isOver()) {
       closeIterator(iterator, 'unread');

@@ -20,6 +20,10 @@ interface WindowOptions {
   /** Node of each shard. Undefined if the node is no longer a member. */
   readonly nodes: readonly (ShardNode | undefined)[];
   readonly parts: readonly StripePart[];
+  /** Bytes of content that the read needs after this window. */
+  readonly followingBytes: number;
+  /** Whether the window belongs to a long read, whose blocks may wait for long runs of other reads on a hard disk. */
+  readonly isLong: boolean;
   readonly clock: Clock;
   readonly timing: Timing;
   readonly hedgeDelay: HedgeDelay;
@@ -138,6 +142,8 @@ export class WindowReader {
     if (shard.node === undefined || first === undefined) return;
     const { content, clock, hedgeDelay, slowNodes } = this.#options;
     hedgeDelay.budget.earn();
+    // The next window asks a late node again, so its substitute shouldn't read ahead.
+    const isHedge = this.#shards.some(({ fetch }) => fetch?.late === true);
     shard.fetch = new ShardFetch({
       node: shard.node,
       contentId: content.contentId,
@@ -145,6 +151,7 @@ export class WindowReader {
       shardBytes: this.#shardBytes,
       offset: first.stripe * content.blockSizeBytes + first.low,
       cuts: parts.map((part) => ({ part: part.number, lengthBytes: part.high - part.low })),
+      followingBytes: isHedge ? 0 : Math.ceil(this.#options.followingBytes / content.data),
       clock,
       onCut: (_, cut) => {
         this.#foundSome = true;
@@ -366,7 +373,7 @@ export class WindowReader {
   #scheduleCheck(): void {
     if (this.#over) return;
     const { clock, timing, hedgeDelay } = this.#options;
-    const lateMs = hedgeDelay.lateMs;
+    const lateMs = hedgeDelay.lateMs(this.#options);
     let dueMs = timing.stallMs;
     for (const { fetch } of this.#shards) {
       if (fetch === undefined) continue;
@@ -390,7 +397,7 @@ export class WindowReader {
         const hedge =
           fetch.node.state() !== 'up' ||
           idleMs >= timing.maxHedgeMs ||
-          (idleMs >= hedgeDelay.lateMs && hedgeDelay.budget.spend());
+          (idleMs >= hedgeDelay.lateMs(this.#options) && hedgeDelay.budget.spend());
         if (hedge) fetch.late = true;
       }
     }

@@ -27,8 +27,7 @@ export const mutants: readonly Mutant[] = [
     bug: 'The log goes on after an fdatasync that failed and dropped its pages.',
     file: 'wal/log.ts',
     find: `await file.writeDurably(encoded.pieces, segment.sizeBytes);`,
-    replace: `await file.write(encoded.pieces, segment.sizeBytes);
-        await file.dataSync().catch(() => undefined);`,
+    replace: `await file.write(encoded.pieces, segment.sizeBytes).then(() => file.dataSync().catch(() => undefined));`,
     only: 'log',
   },
   {
@@ -56,10 +55,10 @@ export const mutants: readonly Mutant[] = [
     name: 'a group that found no space stays',
     bug: 'What was written of a group that found no space is not cut off.',
     file: 'wal/log.ts',
-    find: `        await file.truncate(segment.sizeBytes);
-        await file.dataSync();
-        throw`,
-    replace: `        throw`,
+    find: `      await file.truncate(segment.sizeBytes);
+      await file.dataSync();
+      throw`,
+    replace: `      throw`,
     only: 'log',
   },
   {
