@@ -26,6 +26,7 @@ import { Settings } from './config/settings.ts';
 import { oneThread, threadPlan } from './config/threads.ts';
 import { requireUsedTables } from './config/used_tables.ts';
 import { hostNotes } from './disks/host_notes.ts';
+import { adviceAtStart } from './disks/metadata_advice.ts';
 import { endWhenCovered } from './disks/mounts/covered_folders.ts';
 import { awaitConfigMount, awaitStoreMounts, awaitUnmarkedMounts } from './disks/mounts/store_mounts.ts';
 import { logMoves, OwnDisks, placeSwappedDisks } from './disks/own_disks.ts';
@@ -94,6 +95,11 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
   });
   for (const warning of await configWarnings(config)) logger.warn({ file: config.file }, warning);
   logMoves(moves, logger);
+  // The start doesn't wait for this, because a disk may hang.
+  adviceAtStart(config, roles).then(
+    (advice) => advice !== undefined && logger.info({}, advice),
+    (error: unknown) => logger.info({ err: error }, 'could not find out which disks rotate'),
+  );
   if (unused !== undefined) logger.warn({ backend: config.backend }, unused);
   if (memory.fixedBytes > memory.budgetBytes) {
     logger.warn(

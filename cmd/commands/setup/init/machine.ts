@@ -18,6 +18,7 @@ import type { LocalDisk } from '../../../../provision/plan/survey.ts';
 import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
 import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../../../server/config/command_line.ts';
 import { defaultConfigFile } from '../../../../server/config/flags.ts';
+import { metadataAdvice } from '../../../../server/disks/metadata_advice.ts';
 import type { Call } from '../../../cli/call.ts';
 import { recoveryKeyLines } from '../../recovery_key/key_lines.ts';
 import { askAddress, askBasePath, askPort, type Given } from './questions.ts';
@@ -31,7 +32,7 @@ interface GivenMachine extends Given {
 /** Runs `s3d init -disks` without `-hosts`, which makes a store on the disks of this machine. */
 export async function initMachine(call: Call, given: GivenMachine): Promise<void> {
   const machine = await chooseMachine(call, given);
-  reportMachine(call, machine, { recoveryKey: await writeMachine(machine) });
+  await reportMachine(call, machine, { recoveryKey: await writeMachine(machine) });
 }
 
 export async function chooseMachine(
@@ -77,11 +78,11 @@ export async function chooseMachine(
 }
 
 /** @param options.serviceStart the command that starts the store, if it is a service, which needs no advice on that */
-export function reportMachine(
+export async function reportMachine(
   call: Call,
   machine: Machine,
   { recoveryKey, serviceStart }: { readonly recoveryKey: string; readonly serviceStart?: string },
-): void {
+): Promise<void> {
   const { disks, dbDisks, code, file, basePath } = machine;
   const tolerance = machineTolerance(machine);
   const isDefault = file === resolve(defaultConfigFile);
@@ -92,6 +93,12 @@ export function reportMachine(
     );
   const start = serviceStart ?? s3dCommandAnywhere(...configFlag(file));
   const paths = (list: readonly LocalDisk[]): string[] => list.map(({ path }) => path);
+  const advice = await metadataAdvice({
+    metadata: paths(dbDisks),
+    others: [...paths(disks), basePath],
+    remedy: 'remove what init made, and run it again with -db-disks',
+  });
+  if (advice !== undefined) warnings.push(advice);
   const text = [
     `Shards on ${counted(disks.length, 'disk')}, and ${dbDisks.length === 1 ? 'the database' : 'databases'} on ${paths(dbDisks).join(', ')}.`,
     `Erasure code ${codeText(code)}: ${usablePercent(code)}% of the space is usable.`,

@@ -71,7 +71,7 @@ async function makeStore(
   });
   for (const disk of allDisks(machine).slice(disks.length)) await requireUsable(disk);
   const recoveryKey = await installStore(machine, owner);
-  reportMachine(call, machine, { recoveryKey, serviceStart: `systemctl start ${unit.name}` });
+  await reportMachine(call, machine, { recoveryKey, serviceStart: `systemctl start ${unit.name}` });
 }
 
 async function waitUntilReady(call: Call): Promise<void> {
