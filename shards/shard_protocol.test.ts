@@ -30,6 +30,13 @@ const headers = [
     { key, range: { offset: 2 ** 33, lengthBytes: 5 } },
   ],
   [
+    'get of a range that more will follow',
+    protocol.encodeGet(key, { offset: 0, lengthBytes: 5, followingBytes: 2 ** 40 }),
+    `01${hash}07` + 'ff' + '0000000000000000' + '0000000000000005',
+    protocol.decodeGet,
+    { key, range: { offset: 0, lengthBytes: 5, followingBytes: 254 * 65_536 } },
+  ],
+  [
     'get of a whole shard',
     protocol.encodeGet(key, undefined),
     `01${hash}07` + '00'.repeat(17),

@@ -29,6 +29,8 @@ export interface AppendLog {
   readonly segments: readonly SegmentInfo[];
   /** Number of fdatasyncs since the log was opened, at most one per group of appends. */
   readonly syncs: number;
+  /** Whether the disk behaves like a hard disk, on which a seek costs as much as reading a megabyte. */
+  readonly seeks: boolean;
   /** Returns the free space of the log's disk. */
   freeBytes(): Promise<number>;
   /** Seals the active segment and starts a new one. Resolves with the ID of the new segment. */

@@ -168,7 +168,6 @@ export class Log implements AppendLog {
     return this.#syncs;
   }
 
-  /** Whether the disk behaves like a hard disk, on which a seek costs as much as reading a megabyte. */
   get seeks(): boolean {
     return this.disk.seeks;
   }

@@ -1,8 +1,11 @@
+import { slicesOf } from '../../base/async/in_slices.ts';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import type { Position, ScanItem, ScanOptions, StoredRecord } from '../../wal/append_log.ts';
-import { LogFullError } from '../../wal/errors.ts';
+import { LogFullError, RecordDamagedError } from '../../wal/errors.ts';
 import type { Log } from '../../wal/log.ts';
+import { diskRunBytes } from './gathered_runs.ts';
 import {
+  blockPosition,
   decodeBlockNumber,
   decodePutId,
   encodeClose,
@@ -81,6 +84,8 @@ interface CompactionJob {
 interface MovedShard {
   readonly shardKey: Buffer;
   readonly entry: LiveEntry;
+  /** Numbers of the blocks that are copied after the scan. */
+  readonly later: number[];
   readonly places: Map<number, BlockPlace>;
   copiedBytes: number;
 }
@@ -90,7 +95,7 @@ interface MovedShard {
  * old records exist, or both old and new ones. Of two close records of the same put, the one with the higher revision
  * counts.
  *
- * 1. Copy the blocks. Nothing refers to the copies yet.
+ * 1. Copy the blocks, those of one shard next to each other. Nothing refers to the copies yet, so they need no sync.
  * 2. For each affected shard, write a close record with the next revision that refers to the new positions. Copy the
  *    tombstones that still invalidate records in other segments. Update the index, unless the shard was deleted or
  *    replaced meanwhile.
@@ -137,6 +142,18 @@ async function copyAndDrop(
   let sizeBytes = 0;
   let damaged = false;
 
+  const admit = async (shard: MovedShard, lengthBytes: number): Promise<void> => {
+    if (movedBytes - checkedBytes >= ROOM_CHECK_BYTES) {
+      checkedBytes = movedBytes;
+      if (!(await source.hasRoomFor(index.liveBytesOf(segment) - stillLiveBytes(index, moved))))
+        throw new CompactionPostponedError(`no space left to compact segment ${segment}`);
+    }
+    movedBytes += lengthBytes;
+    shard.copiedBytes += lengthBytes;
+    log.borrowedBytes = movedBytes;
+    await log.ready(lengthBytes);
+  };
+
   // Without `transient`, each chunk would get new memory, and the pace keeps it until a full garbage collection.
   for await (const item of log.scanSegment(segment, { transient: true, prepare })) {
     if (item.kind === 'damage') {
@@ -155,27 +172,36 @@ async function copyAndDrop(
       const shard = moved.get(name) ?? {
         shardKey,
         entry: found.entry,
+        later: [],
         places: new Map<number, BlockPlace>(),
         copiedBytes: 0,
       };
       moved.set(name, shard);
-      if (found.block !== undefined) {
-        const { block } = found;
-        if (movedBytes - checkedBytes >= ROOM_CHECK_BYTES) {
-          checkedBytes = movedBytes;
-          if (!(await source.hasRoomFor(index.liveBytesOf(segment) - stillLiveBytes(index, moved))))
-            throw new CompactionPostponedError(`no space left to compact segment ${segment}`);
-        }
-        movedBytes += position.lengthBytes;
-        shard.copiedBytes += position.lengthBytes;
-        log.borrowedBytes = movedBytes;
-        await log.ready(position.lengthBytes);
-        await copies.add(record.payload.length, async () => {
-          shard.places.set(block, await copyBlock(source, record));
-        });
+      const { block } = found;
+      if (block !== undefined && shard.entry.blocks.length > 1) {
+        shard.later.push(block);
+      } else if (block !== undefined) {
+        await admit(shard, position.lengthBytes);
+        await copies.add(record.payload.length, () =>
+          copyBlocks(log, shard, new Map([[block, copyOf(record)]])),
+        );
       }
     }
     await spend(position.lengthBytes);
+  }
+  for (const shard of moved.values()) {
+    const perRun = Math.ceil(diskRunBytes / shard.entry.blockSizeBytes);
+    for (const numbers of slicesOf(
+      shard.later.sort((a, b) => a - b),
+      Math.min(perRun, MAX_UNDERWAY),
+    )) {
+      if (index.get(shard.shardKey)?.order !== shard.entry.order) break;
+      const { records, lengthBytes } = await readBlocks(log, shard.entry, numbers);
+      if (records.size === 0) continue;
+      await admit(shard, lengthBytes);
+      await copies.add(lengthBytes, () => copyBlocks(log, shard, records));
+      await spend(lengthBytes);
+    }
   }
   await copies.done();
   for (const shard of moved.values()) await copies.add(0, () => repoint(source, shard));
@@ -241,16 +267,47 @@ function judge(
   return place !== undefined && isAt(place, position) ? { entry, block } : undefined;
 }
 
-/** Appends a copy of a block. The record's memory is read only during the call, because the scan reuses it. */
-async function copyBlock({ log }: CompactionSource, record: StoredRecord): Promise<BlockPlace> {
-  const payload = bufferPool.take(record.payload.length);
-  payload.set(record.payload);
-  const [place] = await log.append([{ ...record, key: Buffer.from(record.key), payload }], {
-    essential: true,
+/** Returns the record in memory of the pool, because the scan reuses its own. */
+function copyOf({ type, key, payload }: StoredRecord): StoredRecord {
+  const copy = bufferPool.take(payload.length);
+  copy.set(payload);
+  return { type, key: Buffer.from(key), payload: copy };
+}
+
+/** Reads blocks that the scan has met, mostly from the page cache. One that is damaged by now stays, and keeps the segment. */
+async function readBlocks(
+  log: Log,
+  entry: LiveEntry,
+  numbers: readonly number[],
+): Promise<{ readonly records: ReadonlyMap<number, StoredRecord>; readonly lengthBytes: number }> {
+  const records = new Map<number, StoredRecord>();
+  let lengthBytes = 0;
+  for (const number of numbers) {
+    const position = blockPosition(entry, number);
+    if (position === undefined) throw new TypeError('a block without a place');
+    try {
+      records.set(number, await log.read(position));
+      lengthBytes += position.lengthBytes;
+    } catch (error) {
+      if (!(error instanceof RecordDamagedError)) throw error;
+    }
+  }
+  return { records, lengthBytes };
+}
+
+/** Appends blocks next to each other, and returns their memory to the pool. */
+async function copyBlocks(
+  log: Log,
+  shard: MovedShard,
+  records: ReadonlyMap<number, StoredRecord>,
+): Promise<void> {
+  const copies = [...records].map(async ([number, record]) => {
+    const [place] = await log.append([record], { essential: true, defersSync: true });
+    if (place === undefined) throw new TypeError('an append without a position');
+    bufferPool.give(record.payload.buffer);
+    shard.places.set(number, { segment: place.segment, offset: place.offset });
   });
-  if (place === undefined) throw new TypeError('an append without a position');
-  bufferPool.give(payload.buffer);
-  return { segment: place.segment, offset: place.offset };
+  for (const copy of await Promise.allSettled(copies)) if (copy.status === 'rejected') throw copy.reason;
 }
 
 /** Copies a tombstone. The index uses the copy only if the shard is still deleted. */

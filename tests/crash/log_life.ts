@@ -29,14 +29,21 @@ function textOf(number: number): string {
 async function work(log: Log, ledger: Ledger, random: Random): Promise<void> {
   // Records of the same size can replace each other exactly.
   const alike = random.chance(0.3);
+  const unsynced: { entry: Appended; position: Position | undefined }[] = [];
   for (let step = 0; step < 8; step += 1) {
     const together = Array.from({ length: 1 + random.below(4) }, async () => {
       const entry: Appended = { text: textOf(ledger.appended.length), position: undefined, refused: false };
       ledger.appended.push(entry);
       const payload = Buffer.from(alike ? entry.text.repeat(60) : entry.text.repeat(1 + random.below(150)));
       try {
-        const [position] = await log.append([{ type: 1, key: Buffer.from(entry.text), payload }]);
-        entry.position = position;
+        const defersSync = random.chance(0.4);
+        const [position] = await log.append([{ type: 1, key: Buffer.from(entry.text), payload }], {
+          defersSync,
+        });
+        unsynced.push({ entry, position });
+        if (defersSync) return;
+        // Appends resolve in their order, and this one vouches for all before it.
+        for (const earlier of unsynced.splice(0)) earlier.entry.position = earlier.position;
         ledger.acknowledged += 1;
       } catch (error) {
         entry.refused = error instanceof LogFullError;
@@ -46,6 +53,7 @@ async function work(log: Log, ledger: Ledger, random: Random): Promise<void> {
     for (const outcome of await Promise.allSettled(together))
       if (outcome.status === 'rejected') throw outcome.reason;
     if (random.chance(0.2)) await log.roll();
+    if (random.chance(0.2)) await log.syncIfQuiet().then(() => log.syncIfQuiet());
     const oldest = log.segments[0];
     if (random.chance(0.1) && oldest?.sealed === true) {
       ledger.dropped = oldest.id;

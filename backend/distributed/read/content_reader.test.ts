@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import * as fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
+import { defaultTiming } from '../ports.ts';
 import { get, holder, openCluster, put } from '../testing/cluster.ts';
 
 const block = 256 * 1024;
@@ -62,6 +63,35 @@ describe('reading ahead', () => {
     abort.abort(new Error('gone'));
     await expect(buffer(stream)).rejects.toThrow('gone');
   });
+});
+
+describe('a long read', () => {
+  it('tells the nodes how much it will ask for next', async () => {
+    const { store, locator, nodes } = await stored();
+    const asked = vi.spyOn(nodes[0]!, 'get');
+    await get(store, locator, { range: { offset: 0, lengthBytes: 3 * window } });
+    expect(asked.mock.calls.map(([, range]) => range?.followingBytes)).toEqual([10 * block, 5 * block, 0]);
+  });
+
+  it.each([
+    { lengthBytes: window, patientMs: 10, dueMs: 100 },
+    { lengthBytes: 2 * window, patientMs: 240, dueMs: 20 },
+  ])(
+    'of $lengthBytes bytes waits $patientMs ms for a busy disk',
+    async ({ lengthBytes, patientMs, dueMs }) => {
+      const { store, clock, locator, nodes } = await stored({ timing: defaultTiming });
+      const hedges = vi.spyOn(nodes[3]!, 'get');
+      nodes[0]!.onGet = { kind: 'stall', afterBytes: 0 };
+      const reading = store.read(locator, { range: { offset: 0, lengthBytes } });
+      await expect.poll(() => nodes[2]!.sentBytes).toBe(5 * block);
+      await clock.advance(patientMs);
+      expect(hedges).not.toHaveBeenCalled();
+      await clock.advance(dueMs);
+      await (await reading)[Symbol.asyncIterator]().return?.();
+      expect(hedges.mock.calls.map(([, range]) => range?.followingBytes)).toEqual([0]);
+      nodes[0]!.resume();
+    },
+  );
 });
 
 describe('a parity shard in this process', () => {

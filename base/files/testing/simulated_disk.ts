@@ -262,8 +262,11 @@ export class SimulatedDisk implements FileSystem {
         await this.#operate('sync', name, () => this.#sync(inode), lose);
       },
       writeDurably: async (pieces, position) => {
+        // O_DSYNC leaves the sectors of earlier writes as they are.
+        const earlier = [...inode.dirty].filter((sector) => sector < Math.floor(position / SECTOR_BYTES));
         await file.write(pieces, position);
-        await file.dataSync();
+        const sync = (): void => this.#sync(inode, earlier);
+        await this.#operate('sync', name, sync, () => inode.dirty.clear());
       },
       truncate: async (sizeBytes) => {
         await this.#operate('truncate', name, () => {
@@ -299,10 +302,11 @@ export class SimulatedDisk implements FileSystem {
     if (length < write.bytes.length) throw systemError('ENOSPC', write.name);
   }
 
-  #sync(inode: Inode): void {
+  #sync(inode: Inode, except: readonly number[] = []): void {
     inode.durable = resized(inode.durable, inode.current.length);
-    for (const sector of inode.dirty) copySector(inode, sector);
-    inode.dirty.clear();
+    const left = inode.dirty.intersection(new Set(except));
+    for (const sector of inode.dirty.difference(left)) copySector(inode, sector);
+    inode.dirty = left;
   }
 
   /** Reduces a file to what is left of it after the machine stopped. */

@@ -11,6 +11,7 @@ export function openSimulatedLog(disk: SimulatedDisk): Promise<Log> {
     fileSystem: disk,
     segmentSizeBytes: 8192,
     minPaddedBytes: 2048,
+    maxUnsyncedBytes: 3000,
     reserveBytes: 0,
   });
 }
@@ -30,7 +31,8 @@ export function openSimulatedStore(
     openIndex: async () => new MemoryIndex(values, (apply) => disk.change('/node/index', apply)),
     flushIntervalMs: 0,
     defersChecks: true,
-    log: { segmentSizeBytes: 4096, reserveBytes: 0 },
+    runMemoryBytes: 2000,
+    log: { segmentSizeBytes: 4096, reserveBytes: 0, seeks: true },
   });
 }
 
