@@ -84,6 +84,8 @@ const maxUncommittedBytes = 32 * 1024 * 1024;
 const maxProposingWrites = 2;
 /** Maximum number of committed entries that a follower collects before it applies them. */
 const maxDelayedEntries = 64;
+/** Number of ticks for which the state on a hard disk holds applied entries in memory. */
+const holdTicks = 40;
 
 /**
  * Number of election timeouts after which an unfinished log write counts as stuck. A leader then resigns: its heartbeats
@@ -125,6 +127,7 @@ export class RaftDriver {
   #postponed = 0;
   /** Whether there was a tick since the last run of `#pump`. */
   #ticked = false;
+  #ticksUntilFlush = 0;
   #failure: ReplicaFailedError | undefined;
   #closed = false;
   #stopTicks: (() => void) | undefined;
@@ -277,6 +280,8 @@ export class RaftDriver {
     this.#proposals.expire(nowMs);
     this.#reads.expire(nowMs);
     this.#ticked = true;
+    if (this.#ticksUntilFlush > 0 && --this.#ticksUntilFlush === 0)
+      this.#options.state.flush?.().catch((error: unknown) => this.#fail(error));
     this.#catchUps.tick();
     this.#planPump();
   }
@@ -386,7 +391,7 @@ export class RaftDriver {
     if (snapshot === undefined) throw new Error('no snapshot to install');
     // Persist earlier batches first, and the hard state before the state. Otherwise a crash between the two steps could
     // leave a state from a later term than the hard state, and the replica could not start.
-    await Promise.all([this.#applying, ...this.#writes.map((write) => write.done)]);
+    await Promise.all([this.#applying, this.#compacting, ...this.#writes.map((write) => write.done)]);
     if (hardState !== undefined) await this.#options.storage.append({ hardState, entries: [] });
     await this.#options.state.install(snapshot);
     await this.#options.storage.restart(snapshot, hardState);
@@ -430,7 +435,11 @@ export class RaftDriver {
 
   async #applyRound(entries: readonly Entry[]): Promise<void> {
     for (const entry of entries) if (entry.type !== 'command') this.#proposals.supersede(entry);
-    await this.#options.state.apply(entries, (entry, outcome) => this.#proposals.settle(entry, outcome));
+    const mayHold = this.#options.storage.seeks === true;
+    await this.#options.state.apply(entries, (entry, outcome) => this.#proposals.settle(entry, outcome), {
+      mayHold,
+    });
+    if (mayHold) this.#ticksUntilFlush ||= holdTicks;
     const last = entries.at(-1);
     if (last === undefined || this.#failure !== undefined) return;
     this.#core.applied(last.index);
@@ -469,10 +478,12 @@ export class RaftDriver {
   /** Compacts the log. Never rejects: an error here stops the replica. */
   async #compactLog(upTo: number): Promise<void> {
     try {
-      const done = this.#options.storage.compact(this.#core.snapshotAt(upTo), this.#neededByFollowers());
+      const [snapshot, needed] = [this.#core.snapshotAt(upTo), this.#neededByFollowers()];
       this.#core.compact(upTo);
       this.#retained.compact(upTo);
-      await done;
+      // Until the state is durable, only the log on the disk has these entries.
+      await this.#options.state.flush?.();
+      await this.#options.storage.compact(snapshot, needed);
     } catch (error) {
       this.#fail(error);
     }

@@ -15,6 +15,8 @@ export interface StoredEntriesRead {
 
 /** Storage for a replica's log. After any rejection, it must not be used again, and the replica must stop. */
 export interface RaftStorage {
+  /** Whether the replica is on a hard disk, on which each sync delays the next write of the log. Default false. */
+  readonly seeks?: boolean;
   /**
    * Writes the hard state, then the entries. First removes all stored entries from `entries[0].index` on. Resolves when
    * everything is durable. Calls may overlap: they take effect in the order of the calls, and one fdatasync may cover
@@ -38,11 +40,18 @@ export interface RaftStorage {
 /** Called for each command in log order, once its entry is committed and its outcome is certain. */
 export type OnOutcome = (entry: Entry, outcome: Outcome) => void;
 
+export interface ApplyOptions {
+  /** Whether the effects may stay in memory until `flush`. After a crash, the entries are then applied again. */
+  readonly mayHold?: boolean;
+}
+
 /** The state that committed entries are applied to. After any rejection, the replica must stop. */
 export interface AppliedState {
-  /** Last applied entry whose effect is durable. */
+  /** Last entry whose effect reads see. */
   readonly applied: { readonly index: number; readonly term: number };
-  apply(entries: readonly Entry[], onOutcome: OnOutcome): Promise<void>;
+  apply(entries: readonly Entry[], onOutcome: OnOutcome, options?: ApplyOptions): Promise<void>;
+  /** Makes all applied entries durable. Absent if the state holds nothing. */
+  flush?(): Promise<void>;
   /** Makes a staged snapshot the state, durably. Must not be called while entries are being applied. */
   install(snapshot: SnapshotMeta): Promise<void>;
 }

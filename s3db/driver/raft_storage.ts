@@ -71,6 +71,10 @@ export class WalRaftStorage implements RaftStorage {
     }
   }
 
+  get seeks(): boolean {
+    return this.#log.seeks;
+  }
+
   async append(batch: { readonly hardState?: HardState; readonly entries: readonly Entry[] }): Promise<void> {
     const records: LogRecord[] = [];
     if (batch.hardState !== undefined) {

@@ -1,5 +1,6 @@
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import type { FileSystem } from '../../base/files/file_system.ts';
+import { seeksAt } from '../../base/files/rotation.ts';
 import { given } from '../../base/given.ts';
 import { join } from 'node:path';
 import { Log } from '../../wal/log.ts';
@@ -127,6 +128,7 @@ async function openWhole(options: WholeOptions): Promise<ReplicaFiles> {
     directory: join(directory, 'log'),
     segmentSizeBytes: options.logSegmentBytes ?? defaultSegmentBytes,
     maxWaitingBytes: maxWaitingLogBytes,
+    seeks: await seeksAt(directory),
     ...given({ fileSystem: options.fileSystem }),
   });
   const { storage, recovered } = await WalRaftStorage.open(log);

@@ -47,6 +47,20 @@ describe('a power loss', () => {
     await found.close();
   });
 
+  it('takes held entries only until they are flushed, and always whole', async () => {
+    await machine.apply([entryAt(3, 'c')], () => undefined, { mayHold: true });
+    await machine.flush();
+    await machine.apply([entryAt(4, 'd')], () => undefined, { mayHold: true });
+    await loss.copy(join(directory, 'a'), left);
+    const found = await StateMachine.open(left);
+    expect(found.applied.index).toBe(3);
+    expect([await found.get('t', bytes('c')), await found.get('t', bytes('d'))]).toEqual([
+      bytes('value'),
+      undefined,
+    ]);
+    await found.close();
+  });
+
   it('takes nothing of a snapshot once it is staged', async () => {
     const configuration = { voters: [1n], learners: [], removed: [] };
     const snapshot = await machine.openSnapshot((index) => ({ index, term: 1, configuration }));

@@ -18,7 +18,7 @@ import {
   type DecodedCommand,
 } from '../wire/command.ts';
 import type { ScanPage, ScanRequest } from '../database.ts';
-import type { AppliedState, OnOutcome } from '../driver/driver_ports.ts';
+import type { AppliedState, ApplyOptions, OnOutcome } from '../driver/driver_ports.ts';
 import { asBuffer, bytesEqual, startsWith } from '../key_bytes.ts';
 import { checkLevel } from '../../base/level/level_check.ts';
 import type { RebuildOptions } from '../../base/level/level_rebuild.ts';
@@ -45,6 +45,7 @@ import {
 } from '../tables/request_memory.ts';
 import type { RowChanges } from '../tables/row_changes.ts';
 import { scanLevel } from '../tables/scan.ts';
+import { HeldWrites } from './held_writes.ts';
 import { DeletedRanges } from '../tables/deleted_ranges.ts';
 import { compactTables } from '../tables/space_reclaim.ts';
 import type { ComparisonRequest } from './state_comparison.ts';
@@ -92,7 +93,7 @@ type KeptOptions = StateMachineOptions & { readonly forms: CommandForms };
 
 /**
  * The replicated state: tables, remembered requests and the applied point in one Level database. It depends only on the
- * log: two replicas at the same index have the same state. Each round of entries is one synced Level batch, so the
+ * log: two replicas at the same index have the same state. Each synced Level batch has whole rounds of entries, so the
  * applied point always matches the rows. After an error, the state on disk is unknown, and the replica must stop.
  */
 export class StateMachine implements AppliedState {
@@ -100,7 +101,7 @@ export class StateMachine implements AppliedState {
   readonly #forms: CommandForms;
   readonly #options: KeptOptions;
   #isRebuilt: boolean;
-  #level: BytesLevel;
+  #rows: HeldWrites;
   #cluster: ClusterRows;
   #memory: RequestMemory;
   /** Snapshots that can be installed, oldest first. */
@@ -122,9 +123,9 @@ export class StateMachine implements AppliedState {
     this.#isRebuilt = opened.isRebuilt;
     this.#directory = directory;
     this.#forms = options.forms;
-    this.#level = level;
+    this.#rows = new HeldWrites(level);
     this.#cluster = cluster;
-    this.#memory = new RequestMemory(level);
+    this.#memory = new RequestMemory(this.#rows);
     this.#applied = { index: meta.index, term: meta.term, logTimeMs: meta.logTimeMs };
     this.#rememberedRequests = meta.rememberedRequests;
   }
@@ -158,7 +159,7 @@ export class StateMachine implements AppliedState {
    * @throws LevelDamagedError, and errors of the file system; the replica must then stop
    */
   async checked(): Promise<void> {
-    await this.#read((level) => level.checked);
+    await this.#read(({ level }) => level.checked);
   }
 
   /** The latest time that a command since the opening has confirmed; 0 if none has. It is no part of the state. */
@@ -166,7 +167,7 @@ export class StateMachine implements AppliedState {
     return this.#confirmedMs;
   }
 
-  /** The last applied entry whose effect is durable. */
+  /** The last entry whose effect reads see. It is durable unless `apply` was allowed to hold it. */
   get applied(): AppliedPoint {
     return this.#applied;
   }
@@ -219,11 +220,15 @@ export class StateMachine implements AppliedState {
   }
 
   /**
-   * Applies the entries that follow the applied point. Resolves when they are durable. Outcomes are reported earlier,
-   * because they depend only on the committed log.
+   * Applies the entries that follow the applied point. Resolves when they are durable, or with `mayHold` when reads
+   * see them. Outcomes are reported earlier, because they depend only on the committed log.
    * @throws UnknownCommandError, MalformedBytesError, ValueDamagedError, and Level's errors; the replica must then stop
    */
-  async apply(entries: readonly Entry[], onOutcome: OnOutcome): Promise<void> {
+  async apply(
+    entries: readonly Entry[],
+    onOutcome: OnOutcome,
+    { mayHold = false }: ApplyOptions = {},
+  ): Promise<void> {
     if (this.#applying) throw new Error('one round of entries at a time');
     this.#applying = true;
     this.#checkSequence(entries);
@@ -235,19 +240,27 @@ export class StateMachine implements AppliedState {
       // here.
       if (command === undefined || !asksForComparison(command.batch)) continue;
       const before = this.#cluster.comparison?.id;
-      await this.#applyRound(steps, onOutcome);
+      await this.#applyRound(steps, { onOutcome, mayHold });
       steps = [];
       // If the condition of the batch failed, no comparison begins.
       if (this.#cluster.comparison?.id !== before) this.#beginComparison();
     }
-    if (steps.length > 0) await this.#applyRound(steps, onOutcome);
+    if (steps.length > 0) await this.#applyRound(steps, { onOutcome, mayHold });
     this.#applying = false;
   }
 
-  async #applyRound(steps: readonly Step[], onOutcome: OnOutcome): Promise<void> {
+  /** Makes all applied entries durable. */
+  flush(): Promise<void> {
+    return this.#rows.flush();
+  }
+
+  async #applyRound(
+    steps: readonly Step[],
+    { onOutcome, mayHold }: Required<ApplyOptions> & { readonly onOutcome: OnOutcome },
+  ): Promise<void> {
     const last = steps.at(-1)?.entry;
     if (last === undefined) throw new Error('a round holds at least one entry');
-    const round = new BatchRound(this.#level);
+    const round = new BatchRound(this.#rows);
     const present = steps.map(({ command }) => command).filter((command) => command !== undefined);
     await Promise.all([
       round.prefetch(present.flatMap((command) => command.batch.conditions)),
@@ -270,7 +283,10 @@ export class StateMachine implements AppliedState {
     const reserved = present.filter((command) => touchesClusterRows(command.batch));
     for (const { batch } of reserved) checkKnown(commandVersionIn(batch), this.#forms);
     for (const [entry, outcome] of outcomes) onOutcome(entry, outcome);
-    await this.#level.batch(operations, { sync: true });
+    // Changes of the cluster itself are acted on outside the log, and comparisons read the database.
+    await this.#rows.write(operations, {
+      mayHold: mayHold && reserved.length === 0 && present.length === steps.length,
+    });
     if (reserved.length > 0) this.#cluster = await readClusterRows(this.#level);
     for (const { batch } of present) this.#deleted.note(batch);
     this.#applied = applied;
@@ -315,6 +331,7 @@ export class StateMachine implements AppliedState {
    * @param configurationAt returns the Raft core's metadata for an index
    */
   async openSnapshot(configurationAt: (index: number) => SnapshotMeta): Promise<StateSnapshot> {
+    await this.flush();
     const rows = this.#level.iterate({ highWaterMarkBytes });
     try {
       const applied = await seekMeta(rows);
@@ -334,6 +351,7 @@ export class StateMachine implements AppliedState {
 
   /** Opens a consistent view of the rows of all tables except the database's own. Must be closed. */
   async openBackup(): Promise<StateRows> {
+    await this.flush();
     const rows = this.#level.iterate({ highWaterMarkBytes });
     try {
       const { index, term, logTimeMs } = await seekMeta(rows);
@@ -347,6 +365,7 @@ export class StateMachine implements AppliedState {
   /** Computes the digest of the rows that a backup would contain. Reads everything. */
   async contentsDigest(): Promise<{ rows: number; contents: string }> {
     const digest = new ContentsDigest();
+    await this.flush();
     const rows = this.#level.iterate({ highWaterMarkBytes });
     try {
       for await (const [key, value] of userRows(rows)) digest.add(key, value);
@@ -392,6 +411,7 @@ export class StateMachine implements AppliedState {
     );
     if (staged === undefined) throw new Error(`the snapshot at ${snapshot.index} is not what is staged`);
     await this.#removal;
+    await this.flush();
     // Another snapshot may be staged during the installation. That must not delete this directory.
     this.#staged = this.#staged.filter((other) => other !== staged);
     const old = this.#level;
@@ -406,9 +426,9 @@ export class StateMachine implements AppliedState {
       throw new Error(`the installed state ends at ${meta.index}, not at ${snapshot.index}`);
     }
     this.#isRebuilt = opened.isRebuilt;
-    this.#level = level;
+    this.#rows = new HeldWrites(level);
     this.#cluster = cluster;
-    this.#memory = new RequestMemory(level);
+    this.#memory = new RequestMemory(this.#rows);
     this.#applied = { index: meta.index, term: meta.term, logTimeMs: meta.logTimeMs };
     this.#rememberedRequests = meta.rememberedRequests;
     await old.close();
@@ -435,6 +455,7 @@ export class StateMachine implements AppliedState {
 
   /** Returns a SHA-256 digest of everything that replicas share. Reads everything; for tests and consistency checks. */
   async digest(): Promise<string> {
+    await this.flush();
     const sum = createHash('sha256');
     const { index, term, logTimeMs } = this.#applied;
     sum.update(`${index} ${term} ${logTimeMs}\n`);
@@ -449,28 +470,33 @@ export class StateMachine implements AppliedState {
   }
 
   /** Frees the disk space of deleted rows, for as long as `isWanted` says. No row changes. */
-  compact(isWanted: () => Promise<boolean>): Promise<void> {
-    return this.#read((level) => compactTables(level, isWanted));
+  async compact(isWanted: () => Promise<boolean>): Promise<void> {
+    await this.flush();
+    return this.#read(({ level }) => compactTables(level, isWanted));
   }
 
   /** Compacts the ranges in which most rows were deleted, if that is due. No row changes. */
   compactDeleted(isWanted: () => Promise<boolean>): Promise<void> {
-    return this.#read((level) => this.#deleted.compact(level, isWanted));
+    return this.#read(({ level }) => this.#deleted.compact(level, isWanted));
   }
 
   async close(): Promise<void> {
-    await this.#level.close();
+    await this.#rows.close();
     await this.#removal;
   }
 
+  get #level(): BytesLevel {
+    return this.#rows.level;
+  }
+
   /** Runs a read. If a snapshot is installed meanwhile, repeats the read on the new state. */
-  async #read<T>(run: (level: BytesLevel) => Promise<T>): Promise<T> {
-    const level = this.#level;
+  async #read<T>(run: (rows: HeldWrites) => Promise<T>): Promise<T> {
+    const rows = this.#rows;
     try {
-      return await run(level);
+      return await run(rows);
     } catch (error) {
-      if (this.#level === level) throw error;
-      return run(this.#level);
+      if (this.#rows === rows) throw error;
+      return run(this.#rows);
     }
   }
 

@@ -9,6 +9,7 @@ import {
   toLevelOperation,
   validateBatch,
   type BytesLevel,
+  type RowSource,
   type LevelOperation,
 } from './level_tables.ts';
 
@@ -18,7 +19,7 @@ import {
  * everything that the round has read must still be valid when its operations are written.
  */
 export class BatchRound {
-  readonly #level: BytesLevel;
+  readonly #level: RowSource;
   readonly #effects = new Map<string, LevelOperation>();
   readonly #rows = new Map<string, Uint8Array | undefined>();
   /**
@@ -27,7 +28,7 @@ export class BatchRound {
    */
   #putKeys: Uint8Array[] | undefined;
 
-  constructor(level: BytesLevel) {
+  constructor(level: RowSource) {
     this.#level = level;
   }
 
@@ -108,6 +109,7 @@ export class BatchRound {
     if (table === essential.table) return false;
     const { gte, lt } = prefixRange(table, prefix);
     if (this.#anyPutUnder(gte)) return true;
+    await this.#level.flushRange?.({ gte, lt });
     const keys = this.#level.keys({ gte, lt });
     try {
       for (;;) {

@@ -12,6 +12,17 @@ import { afterPrefix, allocateBytes, asBuffer, concatBytes, plainView } from '..
  */
 export type BytesLevel = LevelStore;
 
+export interface KeyRange {
+  readonly gte: Uint8Array;
+  readonly lt: Uint8Array;
+}
+
+/** The rows of a Level database, and perhaps of writes that haven't reached it yet. */
+export interface RowSource extends Pick<BytesLevel, 'get' | 'getMany' | 'keys' | 'iterate'> {
+  /** Resolves when an iterator over the range will show all earlier writes. Absent if it always does. */
+  flushRange?(range: KeyRange): Promise<void>;
+}
+
 export type { LevelOperation };
 
 /** Maximum number of conditions and operations in one batch. */
@@ -165,7 +176,7 @@ export function prefixRange(table: string, prefix: Uint8Array): { gte: Uint8Arra
  * @throws ValueDamagedError
  */
 export async function getRow(
-  level: BytesLevel,
+  level: RowSource,
   table: string,
   key: Uint8Array,
 ): Promise<Uint8Array | undefined> {
@@ -179,7 +190,7 @@ export async function getRow(
  * @throws ValueDamagedError
  */
 export async function getRows(
-  level: BytesLevel,
+  level: RowSource,
   gets: readonly { readonly table: string; readonly key: Uint8Array }[],
 ): Promise<(Uint8Array | undefined)[]> {
   const levelKeys = gets.map(({ table, key }) => encodeKey(table, key));

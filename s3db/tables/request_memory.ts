@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
 import { byteString } from '../../base/bytes/byte_string.ts';
-import { openValue, sealValue, type BytesLevel, type LevelOperation } from './level_tables.ts';
+import { openValue, sealValue, type RowSource, type LevelOperation } from './level_tables.ts';
 import { requestIdTimeMs } from '../request_id.ts';
 
 /** How long, in log time, a repeated write with the same request ID gets its first answer again. */
@@ -38,7 +38,7 @@ interface Remembered {
  * still exists or not.
  */
 export class RequestMemory {
-  readonly #level: BytesLevel;
+  readonly #level: RowSource;
   readonly #rows = new Map<string, Remembered>();
   readonly #added: LevelOperation[] = [];
   #forgottenUpTo = Buffer.from(rowPrefix);
@@ -47,7 +47,7 @@ export class RequestMemory {
   #recent: RecentRequests | undefined;
 
   /** @param options.recentLimit maximum number of IDs to keep in memory in addition to the rows */
-  constructor(level: BytesLevel, options: { readonly recentLimit?: number } = {}) {
+  constructor(level: RowSource, options: { readonly recentLimit?: number } = {}) {
     this.#level = level;
     this.#recentLimit = options.recentLimit ?? defaultRecentLimit;
   }
@@ -120,7 +120,9 @@ export class RequestMemory {
     if (logTimeMs < this.#nextForgettingMs) return [];
     const end = timeKey(Math.max(0, logTimeMs - 2 * requestWindowMs));
     // Start after the rows that were deleted before, to avoid reading LevelDB's tombstones.
-    const keys = await this.#level.keys({ gte: this.#forgottenUpTo, lt: end, limit }).all();
+    const range = { gte: this.#forgottenUpTo, lt: end };
+    await this.#level.flushRange?.(range);
+    const keys = await this.#level.keys({ ...range, limit }).all();
     const last = keys.at(-1);
     if (keys.length < limit) {
       this.#forgottenUpTo = Buffer.from(end);

@@ -1,7 +1,7 @@
 import type { ScanPage, ScanRequest } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import { afterPrefix, concatBytes, indexOfBytes, plainView, startsWith } from '../key_bytes.ts';
-import { checkKey, openValue, type BytesLevel } from './level_tables.ts';
+import { checkKey, openValue, type RowSource } from './level_tables.ts';
 import type { LevelIterator } from '../../base/level/level_store.ts';
 
 const maxScanLimit = 10_000;
@@ -26,14 +26,16 @@ const readAheadBytes = 256 * 1024;
  * @throws InvalidRequestError for an invalid limit or a key that is too long; ValueDamagedError for a damaged row
  */
 export async function scanLevel(
-  level: BytesLevel,
+  level: RowSource,
   tablePrefix: Uint8Array,
   request: ScanRequest,
 ): Promise<ScanPage> {
   checkRequest(request);
   const bounds = scanBounds(tablePrefix, request);
   if (bounds === undefined) return { items: [], prefixes: [], truncated: false };
-  const rows = level.iterate({ gte: bounds.from, lt: bounds.end, highWaterMarkBytes: readAheadBytes });
+  const range = { gte: bounds.from, lt: bounds.end };
+  if (level.flushRange !== undefined) await level.flushRange(range);
+  const rows = level.iterate({ ...range, highWaterMarkBytes: readAheadBytes });
   try {
     return await readPage(rows, { request, tablePrefix, end: bounds.end });
   } finally {

@@ -24,6 +24,12 @@ interface RunningReplica {
   readonly storage: WalRaftStorage;
 }
 
+interface ClusterOptions {
+  readonly retention?: Retention;
+  /** Whether the replicas behave as on hard disks. */
+  readonly seeks?: boolean;
+}
+
 const timing = { tickMs: 10, electionTicks: 10, heartbeatTicks: 2 };
 /** Duration of a write to a log after which the time of all replicas stands still until it ends. */
 const slowWriteMs = 3 * timing.tickMs;
@@ -36,7 +42,7 @@ export class DriverCluster {
   /** All messages sent by any replica, for tests to count. */
   readonly sent: Message[] = [];
   readonly directory: string;
-  readonly #retention: Retention | undefined;
+  readonly #options: ClusterOptions;
   /** Replicas that currently receive no ticks. */
   readonly #timeless = new Set<ReplicaId>();
   /** Writes to the logs that are under way, the oldest first. */
@@ -44,16 +50,16 @@ export class DriverCluster {
   /** Side of the partition for each replica. Replicas can only reach others on the same side. */
   #side = new Map<ReplicaId, number>();
 
-  private constructor(directory: string, ids: readonly ReplicaId[], retention: Retention | undefined) {
+  private constructor(directory: string, ids: readonly ReplicaId[], options: ClusterOptions) {
     this.directory = directory;
     this.ids = ids;
-    this.#retention = retention;
+    this.#options = options;
   }
 
-  static async start(size: number, options: { readonly retention?: Retention } = {}): Promise<DriverCluster> {
+  static async start(size: number, options: ClusterOptions = {}): Promise<DriverCluster> {
     const directory = await mkdtemp(join(tmpdir(), 's3db-driver-'));
     const ids = Array.from({ length: size }, (_, i) => BigInt(i + 1));
-    const cluster = new DriverCluster(directory, ids, options.retention);
+    const cluster = new DriverCluster(directory, ids, options);
     for (const id of ids) await cluster.startReplica(id);
     await cluster.leader();
     return cluster;
@@ -65,7 +71,11 @@ export class DriverCluster {
   ): Promise<RunningReplica> {
     const path = join(this.directory, String(id));
     const state = await StateMachine.open(path);
-    const log = await Log.open({ directory: join(path, 'log'), segmentSizeBytes: 64 * 1024 });
+    const log = await Log.open({
+      directory: join(path, 'log'),
+      segmentSizeBytes: 64 * 1024,
+      ...given({ seeks: this.#options.seeks }),
+    });
     this.#watchWrites(log);
     const { storage, recovered } = await WalRaftStorage.open(log);
     const configuration: Configuration = { voters: this.ids, learners: [], removed: [] };
@@ -91,7 +101,7 @@ export class DriverCluster {
       random: Math.random,
       timing,
       onFatal: (error) => this.failures.set(id, error),
-      ...given({ retention: this.#retention }),
+      ...given({ retention: this.#options.retention }),
     });
     const replica = { driver, state, storage };
     this.replicas.set(id, replica);

@@ -86,10 +86,12 @@ export class StoredState implements SimulatedState {
   apply(entries: readonly Entry[], onOutcome: OnOutcome): Promise<void> {
     return this.#later(0, async () => {
       const outcomes = new Map<number, Outcome>();
-      await this.#opened().apply(entries, (entry, outcome) => {
+      const report: OnOutcome = (entry, outcome) => {
         outcomes.set(entry.index, outcome);
         if (!this.#dead) onOutcome(entry, outcome);
-      });
+      };
+      // Replicas on hard disks must have the same states as the others.
+      await this.#opened().apply(entries, report, { mayHold: this.#place.id % 2n === 0n });
       for (const entry of entries) {
         followed(this.#place).follow(entry, outcomes.get(entry.index), this.#world.outcomes);
         this.#place.world.checks.applied(this.#place.watched);
