@@ -76,3 +76,39 @@ describe('batches of shards', () => {
     await expect(store.background.getMany(wanted)).rejects.toThrow(ShardInvalidError);
   });
 });
+
+async function reopenAsHardDisk(): Promise<void> {
+  await store.close();
+  const log = { seeks: true };
+  store = await ShardStore.open({ directory, stamp: { clusterId: 'c', nodeId: 1 }, flushIntervalMs: 0, log });
+}
+
+describe('batches on a hard disk', () => {
+  it.each([100_000, 30_000])(
+    'are fetched in long runs through small gaps, with blocks of %i bytes',
+    async (blockSizeBytes) => {
+      await reopenAsHardDisk();
+      const shards = newShards(100, { sizeBytes: 100_000, blockSizeBytes });
+      for (const shard of shards) await store.background.putMany([shard]);
+      const prefetch = vi.spyOn(store.log, 'prefetch');
+      const wanted = shards.filter((_, at) => at % 3 === 0 && (at < 60 || at >= 80)).toReversed();
+      expect((await store.background.getMany(wanted)).map(shown)).toEqual(wanted.map(shown));
+      const spans = prefetch.mock.calls.map(([{ lengthBytes }]) => Math.round(lengthBytes / 100_000));
+      expect(spans).toEqual([43, 13, 19]);
+    },
+  );
+
+  it('take turns with their runs', async () => {
+    await reopenAsHardDisk();
+    const shards = newShards(20);
+    await store.background.putMany(shards);
+    const events: string[] = [];
+    vi.spyOn(store.log, 'prefetch').mockImplementation(async () => {
+      events.push('begin');
+      await new Promise(setImmediate);
+      events.push('end');
+    });
+    await Promise.all([shards.slice(0, 10), shards.slice(10)].map((some) => store.background.getMany(some)));
+    expect(events).toEqual(['begin', 'end', 'begin', 'end']);
+  });
+});

@@ -14,6 +14,7 @@ import {
 } from '../shard_storage.ts';
 import { getWhole, streamOf } from '../single_calls.ts';
 import type { DiskPace } from './disk_pace.ts';
+import { diskRunBytes } from './gathered_runs.ts';
 import { blockPosition, encodeBlockKey, RECORD_BLOCK, type LiveEntry } from './shard_format.ts';
 import type { ShardIndex } from './shard_index.ts';
 import { liveEntry } from './shard_reader.ts';
@@ -23,6 +24,8 @@ export interface BatchSource extends Pick<ShardStorage, 'get' | 'put' | 'stat'> 
   readonly log: Log;
   readonly index: ShardIndex;
   readonly pace: DiskPace;
+  /** Brings a range into the page cache, after the ranges that were asked for earlier. */
+  readonly prefetch: (range: Position) => Promise<void>;
   /** Returns the key of a shard in the index. Throws if the shard is invalid or the store doesn't work. */
   readonly keyOf: (shard: ShardKey) => Buffer;
 }
@@ -34,6 +37,10 @@ const readsAtOnce = 4;
 /** Shards with at most this gap between them are read together, because the gap costs less than another call. */
 const maxGapBytes = 64 * 1024;
 const maxRunBytes = 512 * 1024;
+/** A hard disk reads through a gap of this size sooner than it seeks past it. */
+const maxPrefetchedGapBytes = 1024 * 1024;
+/** A stretch ends with the shard that makes it a full run, unless that one is spread far. */
+const maxStretchBytes = 2 * diskRunBytes;
 
 interface FoundShard {
   /** Place in the request. */
@@ -56,7 +63,7 @@ export async function statMany(
   return inSlices(shards, shardsAtOnce, (shard) => source.stat(shard));
 }
 
-/** Reads the shards in the order of their positions on the disk. */
+/** Reads the shards in the order of their positions on the disk. A hard disk first reads those that are close in one go. */
 export async function getMany(
   source: BatchSource,
   { shards, signal }: { readonly shards: readonly WantedShard[]; readonly signal: AbortSignal | undefined },
@@ -69,9 +76,15 @@ export async function getMany(
     return [{ at, shard, key, entry, position: blockPosition(entry, 0) ?? entry.position }];
   });
   const results = shards.map((): WholeShard | undefined => undefined);
-  for (const runs of slicesOf(runsOf(found.flat()), readsAtOnce)) {
+  const sorted = found
+    .flat()
+    .sort(({ position: a }, { position: b }) => a.segment - b.segment || a.offset - b.offset);
+  const stretches = stretchesOf(source.log.seeks ? sorted : []);
+  for (const runs of slicesOf(runsOf(sorted), readsAtOnce)) {
     const bytes = runs.flat().reduce((sum, { shard }) => sum + shard.sizeBytes, 0);
     await source.pace.repair({ bytes, operations: runs.length }, signal);
+    for (const stretch of runs.flat().flatMap((one) => stretches.get(one) ?? []))
+      await source.prefetch(stretch);
     await Promise.all(
       runs.map(async (run) => {
         const records = run.length > 1 ? await source.log.readRun(run.map(({ position }) => position)) : [];
@@ -115,10 +128,42 @@ export function checkBatch(sizes: readonly number[]): void {
   }
 }
 
-function runsOf(found: FoundShard[]): Run[] {
-  found.sort(({ position: a }, { position: b }) => a.segment - b.segment || a.offset - b.offset);
+/** Returns the ranges of the log that hold several blocks of the sorted shards, each by the shard at which it begins. */
+function stretchesOf(sorted: readonly FoundShard[]): Map<FoundShard, Position> {
+  const stretches = new Map<FoundShard, Position>();
+  let first: FoundShard | undefined;
+  for (const one of sorted) {
+    const open = first && (stretches.get(first) ?? first.position);
+    if (
+      first === undefined ||
+      open === undefined ||
+      !isNear(open, one.position) ||
+      open.lengthBytes >= diskRunBytes
+    )
+      first = one;
+    for (const number of one.entry.blocks.keys()) {
+      const range = stretches.get(first) ?? first.position;
+      const block = blockPosition(one.entry, number);
+      if (block === undefined || !isNear(range, block)) break;
+      const lengthBytes = block.offset + block.lengthBytes - range.offset;
+      if (lengthBytes > maxStretchBytes) break;
+      if (lengthBytes > range.lengthBytes) stretches.set(first, { ...range, lengthBytes });
+    }
+  }
+  return stretches;
+}
+
+/** Returns whether a block lies in the range or shortly after it. */
+function isNear(range: Position, block: Position): boolean {
+  return (
+    block.segment === range.segment &&
+    block.offset - range.offset - range.lengthBytes <= maxPrefetchedGapBytes
+  );
+}
+
+function runsOf(sorted: readonly FoundShard[]): Run[] {
   const runs: [FoundShard, ...FoundShard[]][] = [];
-  for (const next of found) {
+  for (const next of sorted) {
     const run = runs.at(-1);
     if (run !== undefined && continues(run, next)) run.push(next);
     else runs.push([next]);
