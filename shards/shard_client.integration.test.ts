@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { createHash, randomBytes, randomFillSync } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { LogFullError, WalError } from '../wal/errors.ts';
 import { ShardDamagedError, ShardInvalidError, ShardNotFoundError } from './errors.ts';
 import type {
@@ -22,6 +22,7 @@ import { PipeNetwork } from '../transport/testing/pipe.ts';
 import { TransportError } from '../transport/errors.ts';
 import { ShardClient } from './shard_client.ts';
 import { maxScanLimit, shardMethods, statList } from './shard_protocol.ts';
+import { maxBatchShards } from './shard_storage.ts';
 import { bySingleCalls } from './single_calls.ts';
 import { shardHandlers } from './shard_server.ts';
 import { collect, endless, failing, list, pieces, sha256, watched } from '../transport/testing/bodies.ts';
@@ -136,6 +137,23 @@ describe.each([
     expect(sha256(await collect((await background.get(key('c', 0))).body))).toBe(sha256(bytes));
     storage.failure = new LogFullError('no room');
     await expect(background.putMany(shards)).rejects.toBeInstanceOf(LogFullError);
+  });
+
+  it('lists a full page of the log; a node that is older or has a fast disk lists nothing', async () => {
+    const scan = { from: { segment: 7, offset: 2 ** 31 }, limit: maxBatchShards };
+    const storage = new MemoryShards();
+    const { background } = await connect(storage);
+    expect(await background.scanLog(scan)).toBeUndefined();
+    const shards = Array.from({ length: maxBatchShards }, (_, at) => key('a', at % 256));
+    for (const next of [{ segment: 8, offset: 64 }, undefined]) {
+      const page = { shards, next, shardsLeft: 10 ** 10 };
+      const scanLog = vi.spyOn(storage.background, 'scanLog').mockResolvedValue(page);
+      expect(await background.scanLog(scan)).toEqual(page);
+      expect(scanLog).toHaveBeenLastCalledWith(scan);
+    }
+    const { [shardMethods.scanLog]: _, ...calls } = shardHandlers(storage).calls;
+    const older = new ShardClient(await rig.pair({ calls }), { deadlineMs: 60_000 });
+    expect(await older.background.scanLog(scan)).toBeUndefined();
   });
 
   it.each([9, 11])('stores nothing of a batch of 10 bytes whose body has %i', async (sizeBytes) => {

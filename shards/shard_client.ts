@@ -5,6 +5,8 @@ import type {
   ByteRange,
   DeleteOptions,
   LineageMark,
+  LogPage,
+  LogScan,
   MarkChange,
   NewShard,
   PutOptions,
@@ -26,6 +28,7 @@ import { fromRemote } from './remote_errors.ts';
 import {
   decodeFound,
   decodeFoundStat,
+  decodeLogPage,
   decodeMark,
   decodeNext,
   decodeStat,
@@ -34,6 +37,7 @@ import {
   encodeDelete,
   encodeGet,
   encodeKey,
+  encodeLogScan,
   encodeMarkChange,
   encodePut,
   encodeRecentScan,
@@ -89,6 +93,7 @@ export class ShardClient implements ShardStorage {
       orOlder(this.#getMany(shards, signal), () => this.#older.getMany(shards, signal)),
     putMany: async (shards, signal) =>
       (await this.#isOlder()) ? this.#older.putMany(shards, signal) : this.#putMany(shards, signal),
+    scanLog: (scan) => orOlder(this.#scanLog(scan), () => this.#older.scanLog(scan)),
   };
   readonly #older = bySingleCalls(this);
   readonly #peer: Peer;
@@ -247,6 +252,10 @@ export class ShardClient implements ShardStorage {
     const body = joinPieces(shards.flatMap(({ pieces }) => pieces));
     const request = { header: statList.encode(shards), body };
     await this.#call(shardMethods.putMany, request, { lane: 'bulk', ...given({ signal }) });
+  }
+
+  async #scanLog(scan: LogScan): Promise<LogPage | undefined> {
+    return decodeLogPage((await this.#call(shardMethods.scanLog, { header: encodeLogScan(scan) })).header);
   }
 
   async #call(

@@ -21,13 +21,16 @@
  * shard.stat-many  keys                                         for each: found (8), stat if found
  * shard.get-many   for each: key, size (64)                     for each: found (8), epoch (64); body: those found
  * shard.put-many   stats; body: the shards                      nothing
+ * shard.scan-log   from: point, limit (32)                      lists (8); if so: shards left (64), has next (8), next: point,
+ *                                                               keys
  *
+ * point  segment (32), offset (32)
  * mark   has one (8), lineage (16 bytes), point (64)                                    25 bytes
  * ```
  *
  * A *has range* above 1 also says how many steps of 64 KiB the caller will ask for next, plus one. Older nodes ignore that.
  *
- * Older nodes answer `shard.mark` and `shard.recent` like any unknown method, and so the last five.
+ * Older nodes answer `shard.mark` and `shard.recent` like any unknown method, and so the last six.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../base/bytes/byte_codec.ts';
 import { given } from '../base/given.ts';
@@ -35,6 +38,8 @@ import type {
   ByteRange,
   DeleteOptions,
   LineageMark,
+  LogPage,
+  LogScan,
   MarkChange,
   PutOptions,
   RecentScan,
@@ -43,6 +48,7 @@ import type {
   StorageUsage,
   WantedShard,
 } from './shard_storage.ts';
+import type { LogPoint } from '../wal/append_log.ts';
 import { TransportError } from '../transport/errors.ts';
 
 export const shardMethods = {
@@ -60,6 +66,7 @@ export const shardMethods = {
   statMany: 'shard.stat-many',
   getMany: 'shard.get-many',
   putMany: 'shard.put-many',
+  scanLog: 'shard.scan-log',
 } as const;
 
 /** Maximum number of shards in the answer to one scan. */
@@ -373,6 +380,48 @@ export function encodeMark(mark: LineageMark | undefined): Uint8Array {
 
 export function decodeMark(header: Uint8Array): LineageMark | undefined {
   return decode(header, readMark);
+}
+
+function writePoint(out: ByteWriter, { segment, offset }: LogPoint): void {
+  out.u32(segment);
+  out.u32(offset);
+}
+
+function readPoint(input: ByteReader): LogPoint {
+  return { segment: input.u32(), offset: input.u32() };
+}
+
+export function encodeLogScan({ from, limit }: LogScan): Uint8Array {
+  return encode(12, (out) => {
+    writePoint(out, from);
+    out.u32(limit);
+  });
+}
+
+export function decodeLogScan(header: Uint8Array): LogScan {
+  return decode(header, (input) => ({ from: readPoint(input), limit: input.u32() }));
+}
+
+export function encodeLogPage(page: LogPage | undefined): Uint8Array {
+  return encode(18 + (page?.shards.length ?? 0) * keyBytes, (out) => {
+    out.u8(page === undefined ? 0 : 1);
+    if (page === undefined) return;
+    writeCount(out, page.shardsLeft);
+    out.u8(page.next === undefined ? 0 : 1);
+    if (page.next !== undefined) writePoint(out, page.next);
+    for (const shard of page.shards) writeKey(out, shard);
+  });
+}
+
+export function decodeLogPage(header: Uint8Array): LogPage | undefined {
+  return decode(header, (input) => {
+    if (input.u8() === 0) return undefined;
+    const shardsLeft = readCount(input);
+    const next = input.u8() === 0 ? undefined : readPoint(input);
+    const shards: ShardKey[] = [];
+    while (input.remaining > 0) shards.push(readKey(input));
+    return { shards, next, shardsLeft };
+  });
 }
 
 /** Header that has one item for each shard of a batch. */

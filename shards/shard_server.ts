@@ -4,11 +4,13 @@ import {
   decodeDelete,
   decodeGet,
   decodeKey,
+  decodeLogScan,
   decodeMarkChange,
   decodePut,
   decodeRecentScan,
   decodeScan,
   encodeFound,
+  encodeLogPage,
   encodeMark,
   encodeNext,
   encodeStat,
@@ -77,6 +79,9 @@ export function shardHandlers(storage: ShardStorage): Handlers {
         await storage.background.putMany(shards, call.signal);
         return {};
       }),
+      [shardMethods.scanLog]: typed(async (call) => ({
+        header: encodeLogPage(await storage.background.scanLog(decodeLogScan(call.header))),
+      })),
     },
   };
 }

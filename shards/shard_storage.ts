@@ -1,3 +1,5 @@
+import type { LogPoint } from '../wal/append_log.ts';
+
 /**
  * Storage for shards on one node. A shard is one of the pieces that erasure coding makes of an object; it is stored as
  * a sequence of blocks. Implemented by `ShardStore` on an `AppendLog`; other nodes access it through `transport/`.
@@ -60,6 +62,27 @@ export interface BackgroundStorage extends Pick<ShardStorage, 'get' | 'put'> {
    * that are lent by the buffer pool may be gone afterwards.
    */
   putMany(shards: readonly NewShard[], signal?: AbortSignal): Promise<void>;
+  /**
+   * Lists shards in the order in which they lie on the disk. It is only a hint for the order of other work: it may list
+   * deleted shards and leave out damaged ones. Undefined if the order doesn't matter for this disk, or the node is older.
+   */
+  scanLog(scan: LogScan): Promise<LogPage | undefined>;
+}
+
+export interface LogScan {
+  /** The `next` of an earlier page. The log begins at segment 0 and offset 0. */
+  readonly from: LogPoint;
+  /** Maximum number of shards. With 0, the call doesn't use the disk. */
+  readonly limit: number;
+}
+
+export interface LogPage {
+  /** A page can be short or empty without being the last. */
+  readonly shards: readonly ShardKey[];
+  /** Undefined at the end of the log. */
+  readonly next: LogPoint | undefined;
+  /** Estimated number of live shards from `from` to the end of the log. */
+  readonly shardsLeft: number;
 }
 
 export interface WantedShard extends ShardKey {

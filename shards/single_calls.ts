@@ -21,6 +21,7 @@ export function bySingleCalls(storage: Pick<ShardStorage, 'get' | 'put' | 'stat'
         storage.put({ contentId, index }, { epoch, blockSizeBytes }, streamOf(pieces), signal),
       );
     },
+    scanLog: () => Promise.resolve(undefined),
   };
 }
 

@@ -10,7 +10,11 @@ import { serveStorage, ThreadStorage } from './thread_storage.ts';
 
 test("takes shards that carry more than the interface names, as repair's do, and keeps the errors", async () => {
   const directory = await mkdtemp(join(tmpdir(), 's3d-thread-storage-'));
-  const store = await ShardStore.open({ directory, stamp: { clusterId: 'test', nodeId: 0 } });
+  const store = await ShardStore.open({
+    directory,
+    stamp: { clusterId: 'test', nodeId: 0 },
+    log: { seeks: true },
+  });
   onTestFinished(() => store.close().then(() => rm(directory, { recursive: true })));
   const { port1, port2 } = new MessageChannel();
   const served = serveStorage(port1, store);
@@ -30,6 +34,8 @@ test("takes shards that carry more than the interface names, as repair's do, and
   expect(await storage.stat(shard)).toEqual(stat);
   const [whole] = await storage.background.getMany([shard]);
   expect(Buffer.concat(whole!.pieces).equals(content)).toBe(true);
+  const page = await storage.background.scanLog({ from: { segment: 0, offset: 0 }, limit: 5 });
+  expect(page).toMatchObject({ shards: [{ index: 1 }], next: undefined, shardsLeft: 1 });
   expect(await storage.scan({ startAfter: shard, limit: 1 })).toEqual([]);
   expect(await storage.delete(shard, shard)).toBe(true);
   await expect(storage.get(shard)).rejects.toThrow(ShardNotFoundError);

@@ -57,6 +57,7 @@ export function serveStorage(port: MessagePort, store: NearbyStorage): Pick<Call
     statMany: (...args) => background.statMany(...args),
     getMany: (...args) => background.getMany(...args),
     putMany: (...args) => background.putMany(...args),
+    scanLog: (...args) => background.scanLog(...args),
     readsCachedBlocks: () => cachedBlocks?.onUse(),
   };
   const options = { offer, windowBytes: readWindowBytes, handsOverBytes: true, waitsForOthers: true };
@@ -106,6 +107,8 @@ export class ThreadStorage implements NearbyStorage {
     statMany: (shards) => this.#calls.call('statMany', shards.map(keyOf)),
     getMany: (shards, signal) => this.#calls.call('getMany', shards.map(wantedOf), signal),
     putMany: (shards, signal) => this.#calls.call('putMany', shards.map(newShardOf), signal),
+    scanLog: ({ from: { segment, offset }, limit }) =>
+      this.#calls.call('scanLog', { from: { segment, offset }, limit }),
   };
 
   #putBy(name: 'put' | 'backgroundPut'): ShardStorage['put'] {

@@ -183,6 +183,7 @@ function currentStorage(store: () => ShardStorage | undefined): ShardStorage {
       statMany: (...args) => store()?.background.statMany(...args) ?? closed(),
       getMany: (...args) => store()?.background.getMany(...args) ?? closed(),
       putMany: (...args) => store()?.background.putMany(...args) ?? closed(),
+      scanLog: (...args) => store()?.background.scanLog(...args) ?? closed(),
     },
   };
 }

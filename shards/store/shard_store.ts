@@ -33,6 +33,7 @@ import {
   SHARD_KEY_BYTES,
   type LiveEntry,
 } from './shard_format.ts';
+import { scanLog } from './log_order.ts';
 import { getMany, putMany, statMany, type BatchSource } from './shard_batches.ts';
 import type { ShardIndex } from './shard_index.ts';
 import { liveEntry, ShardReader } from './shard_reader.ts';
@@ -169,6 +170,10 @@ export class ShardStore implements ShardStorage {
     statMany: (shards) => statMany(this.#batchSource(), shards),
     getMany: (shards, signal) => getMany(this.#batchSource(), { shards, signal }),
     putMany: (shards, signal) => putMany(this.#batchSource(), { shards, signal }),
+    scanLog: async (scan) => {
+      this.#checkOpen();
+      return scanLog(this.#batchSource(), scan);
+    },
     get: async (shard, range) => {
       const { stat, body } = await this.#get(shard, range);
       return { stat, body: this.pace.paced(body, { isWrite: false }) };
