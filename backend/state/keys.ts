@@ -100,6 +100,7 @@ export const stateKeys = [
       'repair/{spare}{content ID}': 'Shards to rebuild. The most endangered content comes first.',
       'crowded/{content ID}': 'Content with too many shards in one failure domain.',
       'repair-round': 'Repairs that the gateways share now.',
+      'repair-walk': "Position in a node's log up to which the shared repairs have followed its order.",
       'repair-lease': 'Lease of the process that leads the repairs.',
       'repair-cleanup-lease': 'Lease of the process that removes repairs of deleted content.',
       'repair-scan': 'Progress of the scan that compares the metadata with the nodes.',

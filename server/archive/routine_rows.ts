@@ -23,6 +23,7 @@ const reports: readonly KeyStart[] = [
   'partition-lease/',
   'repair-round',
   'repair-scan',
+  'repair-walk',
   'watch:feed:',
 ];
 const leases = stateKeys.flatMap(({ keys }) => Object.keys(keys)).filter((key) => /[:/-]lease$/.test(key));

@@ -36,6 +36,7 @@ import {
   setRebalanceStopped,
   writeScrubOrder,
 } from '../../backend/distributed/repair/operator_rows.ts';
+import { walkRow } from '../../backend/distributed/repair/log_walk.ts';
 import { roundRow } from '../../backend/distributed/repair/repair_round.ts';
 import {
   cursorRow,
@@ -524,6 +525,14 @@ describe('rows of shard nodes', () => {
     await roundRow.write(state, round);
     await expectRows('repair round', state);
     expect(await roundRow.read(await stateOf('repair round'))).toEqual(round);
+  });
+
+  test('repair walk', async () => {
+    const state = new MemoryState();
+    const walk = { round: 'r', node: 2, segment: 3, offset: 256 };
+    await walkRow.write(state, walk);
+    await expectRows('repair walk', state);
+    expect(await walkRow.read(await stateOf('repair walk'))).toEqual(walk);
   });
 
   test('requests for a scan', async () => {

@@ -1,5 +1,5 @@
 import { hash, randomBytes } from 'node:crypto';
-import { beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { systemClock } from '../../../base/time/clock.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
@@ -7,6 +7,7 @@ import { partitionOf } from '../../jobs/partitions.ts';
 import { MemoryState } from '../../testing/memory_state.ts';
 import { decodeLocator, encodeLocator } from '../locator.ts';
 import { MemoryNode } from '../testing/memory_node.ts';
+import { walkRow } from './log_walk.ts';
 import { RepairQueue, sharedBacklog, type RepairQueueOptions } from './repair_queue.ts';
 import { hasRepairs, repairOperation } from '../transfer/repair_rows.ts';
 import { sampleRepairs } from './repair_sample.ts';
@@ -205,4 +206,131 @@ it('estimates a long queue whose front is repaired and whose end is not found ye
   }
   const estimate = (await sampleRepairs(state)).reduce((sum, { weight }) => sum + weight, 0);
   expect(estimate / state.rows.size).toBeCloseTo(1, 1);
+});
+
+describe('on hard disks', () => {
+  /** Lets a node list these contents as its log, 100 in a page. Returns the offsets of the pages that were asked for. */
+  function listLog(node: number, ids: readonly string[]): number[] {
+    const asked: number[] = [];
+    vi.spyOn(nodes[node]!.background, 'scanLog').mockImplementation(async ({ from, limit }) => {
+      if (limit > 0) asked.push(from.offset);
+      const end = from.offset + Math.min(limit, 100);
+      return {
+        shards: ids.slice(from.offset, end).map((id) => ({ contentId: Buffer.from(id, 'hex'), index: node })),
+        next: end < ids.length ? { segment: 1, offset: end } : undefined,
+        shardsLeft: ids.length - from.offset,
+      };
+    });
+    return asked;
+  }
+
+  const unqueued = (count: number): string[] => Array.from({ length: count }, () => hex(randomBytes(32)));
+  const order = (): string[] => begun.map(({ id }) => id);
+
+  it.each([
+    ['a large backlog', 1500, 10],
+    ['a backlog that one process could do', 300, 10],
+    ['a few large objects', 20, sharedBacklog.bytes / 8],
+  ])('repairs %s in the order of a surviving log', async (_, count, sizeBytes) => {
+    const ids = await queue(count, { sizeBytes });
+    // The first node is the one that lacks the shards.
+    listLog(0, ids.toReversed());
+    listLog(1, [...unqueued(150), ids[0]!, ...ids]);
+    expect(await passWith(worker('a'))).toBe(true);
+    expect([order(), state.rows.size]).toEqual([ids, 0]);
+  });
+
+  it('shares the pages, and repairs the least protected content first', async () => {
+    const later = await queue(1500);
+    const first = await queue(500, { missing: [0, 1] });
+    listLog(2, [...later, ...first]);
+    await passWith(worker('a'), [worker('b')]);
+    expect(new Set(order().slice(0, order().indexOf(later[0]!)))).toEqual(new Set(first));
+    for (const holder of 'ab') {
+      const places = begun.flatMap(({ id, by }) =>
+        by === holder && later.includes(id) ? later.indexOf(id) : [],
+      );
+      expect(places.slice(0, 300)).toHaveLength(300);
+      expect(places.slice(0, 300)).toEqual(places.slice(0, 300).toSorted((a, b) => a - b));
+    }
+    expect(state.rows.size).toBe(0);
+  });
+
+  it('takes another log for what the first lacks, and the order of the queue for what none has', async () => {
+    const first = await queue(1000);
+    const second = await queue(400, { placement: [0, 2, 3, 5, 6] });
+    const unlisted = await queue(3, { placement: [0, 2, 3, 4, 6] });
+    listLog(1, first);
+    listLog(5, second);
+    await passWith(worker('a'));
+    expect(order()).toEqual([...first, ...second, ...order().slice(-3)]);
+    expectOrder(first, second, unlisted);
+  });
+
+  it('walks again for rows that were queued behind the walk', async () => {
+    const late = await queue(200);
+    state.rows.clear();
+    const early = await queue(1000);
+    listLog(1, [...late, ...early]);
+    let isQueued = false;
+    const leader = worker('a', async () => {
+      if (isQueued) return;
+      [isQueued, written] = [true, 0];
+      await queue(200);
+    });
+    await passWith(leader);
+    expect(order()).toEqual([...early, ...late]);
+  });
+
+  it('goes on in the middle of a page with the next pass, and with the next page under another leader', async () => {
+    const ids = await queue(1500);
+    const asked = listLog(1, ids);
+    const slow = worker('a', () => clock.advance(40_000));
+    expect([await slow.pass(run), await slow.pass(run)]).toEqual([false, false]);
+    expect([order(), asked]).toEqual([ids.slice(0, 16), [0]]);
+    await passWith(worker('b'));
+    expect(order()).toEqual([...ids.slice(0, 16), ...ids.slice(100), ...ids.slice(16, 100)]);
+  });
+
+  it('begins again if the stored position is damaged', async () => {
+    const ids = await queue(300);
+    listLog(1, ids);
+    await state.set('state', walkRow.key, Buffer.from('damaged'));
+    await passWith(worker('a'));
+    expect(order()).toEqual(ids);
+  });
+
+  it('stops after the current batch when it may not go on', async () => {
+    const asked = listLog(1, await queue(1500));
+    expect(await worker('a').pass({ ...run, keep: async () => begun.length === 0 })).toBe(false);
+    expect([begun.length, asked]).toEqual([4, [0]]);
+  });
+
+  it("doesn't search a long log for a few repairs", async () => {
+    const ids = await queue(200);
+    const asked = listLog(1, [...unqueued(20_000), ...ids]);
+    await passWith(worker('a'));
+    expect([begun.length, asked]).toEqual([200, []]);
+  });
+
+  it('ends the pass although all repairs fail', async () => {
+    const asked = listLog(1, await queue(1000));
+    const leader = new RepairQueue({
+      ...{ state, clock, logger: quietLogger, randomBytes, holder: 'a', nodes: () => nodes },
+      repairer: {
+        spareShards: () => 2,
+        repairMany: async (requests) => requests.map(() => ({ status: 'rejected', reason: new Error('no') })),
+      },
+    });
+    expect([await passWith(leader), asked.length, leader.progress.waiting]).toEqual([true, 10, 1000]);
+  });
+
+  it('repairs everything although the node fails to list its log', async () => {
+    const ids = await queue(1500);
+    listLog(1, ids);
+    const scanLog = vi.spyOn(nodes[1]!.background, 'scanLog');
+    await passWith(worker('a', async () => scanLog.mockRejectedValue(new Error('the disk is gone'))));
+    expectOrder(ids.slice(0, 100), ids.slice(100));
+    expect(state.rows.size).toBe(0);
+  });
 });

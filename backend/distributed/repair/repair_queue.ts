@@ -5,9 +5,18 @@ import { leasedRound } from '../../jobs/leased_loop.ts';
 import { PartitionLeases } from '../../jobs/partitions.ts';
 import { scanPages } from '../../state/state_rows.ts';
 import type { Membership } from '../ports.ts';
+import { LogWalk } from './log_walk.ts';
 import { RepairBatches, type DueRepair, type RepairBatchesOptions, type Shift } from './repair_batches.ts';
-import { finishPartition, noSpare, roundRow, type RepairRound, type RoundResult } from './repair_round.ts';
-import { filledPartitions, readPartition, repairPrefix } from '../transfer/repair_rows.ts';
+import {
+  finishPartition,
+  isInRound,
+  noSpare,
+  roundRow,
+  type RepairRound,
+  type RoundResult,
+  type RoundScope,
+} from './repair_round.ts';
+import { filledPartitions, levelOf, readPartition, repairPrefix } from '../transfer/repair_rows.ts';
 
 export interface RepairQueueOptions extends RepairBatchesOptions {
   /** Returns the members. */
@@ -34,9 +43,13 @@ export interface RepairProgress {
   readonly failed: number;
 }
 
+type RoundPlan = Omit<RepairRound, 'id' | keyof RoundResult>;
+
 /** Backlog from which on all gateways share the repairs, in objects or in their bytes. Rows that wait don't count. */
 export const sharedBacklog = { objects: 1000, bytes: 256 * 1024 ** 2 };
 
+/** Number of repairs from which on a backlog is also shared if a walk through a log would pay. */
+const walkedBacklog = 100;
 const rowsPerPage = 1000;
 const firstRowsOfPartition = 125;
 /** Time of repairs after which a pass begins again, because more urgent rows may have been queued. */
@@ -46,13 +59,15 @@ const pollMs = 250;
 
 /**
  * Repairs the content in the repair queue, most endangered content first. The leader does a small backlog alone. It
- * divides a large one into rounds of equal urgency, whose partitions all gateways take.
+ * divides a large one into rounds of equal urgency, whose partitions all gateways take. On hard disks, they first do
+ * a round's repairs in the order of a node's log.
  */
 export class RepairQueue {
   readonly job: Job;
   readonly #options: RepairQueueOptions;
   readonly #batches: RepairBatches;
   readonly #leases: PartitionLeases;
+  readonly #walk: LogWalk;
   #waiting = 0;
   /** Whether this process has opened a round and not removed its row. */
   #hasRound = false;
@@ -69,6 +84,7 @@ export class RepairQueue {
     });
     this.#options = options;
     this.#batches = new RepairBatches(this.job, options);
+    this.#walk = new LogWalk(this.#batches, options);
     this.#leases = new PartitionLeases({ job: 'repair', state, clock, logger, holder, randomBytes });
   }
 
@@ -97,20 +113,24 @@ export class RepairQueue {
     // Helpers go on with an unfinished round until the next pass has replaced it.
     if (this.#hasRound && (isPassOver || !isShared)) {
       await state.delete('state', roundRow.key);
+      await this.#walk.forget();
       this.#hasRound = false;
     }
     await repairer.room?.publish({ isPassOver });
     return isPassOver;
   }
 
-  /** Works on one partition of the leader's round. Resolves with false if none is free. */
+  /** Works on one partition or one page of the leader's round. Resolves with false if none is free. */
   async help(leased: LeasedRun): Promise<boolean> {
     const round = await roundRow.read(this.#options.state);
     if (round === undefined) return false;
     return leasedRound(this.job, leased, async ({ signal, keep }) => {
       await this.#options.repairer.room?.refresh();
       const goesOn = async (): Promise<boolean> => !signal.aborted && keep();
-      return this.#takePartition(round, { signal, outdated: signal, goesOn });
+      const shift: Shift = { signal, outdated: signal, goesOn };
+      if (round.open.length > 0) return this.#takePartition(round, shift);
+      const walking = this.#whileRound(round.id, shift);
+      return (await walking.goesOn()) && this.#walk.step(round, walking);
     });
   }
 
@@ -138,6 +158,13 @@ export class RepairQueue {
     };
   }
 
+  /** Returns a shift that also ends when the leader replaces the round. */
+  #whileRound(id: string, shift: Shift): Shift {
+    const goesOn = async (): Promise<boolean> =>
+      (await shift.goesOn()) && (await roundRow.read(this.#options.state))?.id === id;
+    return { ...shift, goesOn };
+  }
+
   /** Returns whether a node isn't up. That can make content anywhere in the queue the most endangered. */
   #isDegraded(): boolean {
     return this.#options.nodes?.().some((node) => node.state() !== 'up') === true;
@@ -154,6 +181,7 @@ export class RepairQueue {
       objects += due.length;
       bytes += due.reduce((sum, repair) => sum + repair.bytes, 0);
       if (objects >= sharedBacklog.objects || bytes >= sharedBacklog.bytes) return 'too much';
+      if (due.length >= walkedBacklog && (await this.#walk.plan(firstScopeOf(due)))) return 'too much';
       found.push(...due);
       const isFirst = ({ spare }: DueRepair): boolean => next === undefined || !isDegraded || spare === 0;
       const stayed = await this.#batches.repair(
@@ -179,6 +207,7 @@ export class RepairQueue {
       const open = [...new Set(levels.flatMap((level) => filled.get(level) ?? []))];
       let [fromSpare, toSpare] = [0, this.#isDegraded() ? 0 : Math.min(...levels)];
       while (toSpare < noSpare) {
+        if (!(await this.#leadWalks({ levels, fromSpare, toSpare }, shift))) return 'ended';
         const result = await this.#leadRound({ levels, open, fromSpare, toSpare }, shift);
         if (result === undefined) return 'ended';
         this.#waiting += result.waiting;
@@ -188,17 +217,42 @@ export class RepairQueue {
     return 'done';
   }
 
-  /** Opens a round and works on it until all partitions are done. Resolves with undefined if the shift ends first. */
-  async #leadRound(
-    plan: Omit<RepairRound, 'id' | keyof RoundResult>,
-    shift: Shift,
-  ): Promise<RoundResult | undefined> {
-    const { state, clock, randomBytes } = this.#options;
+  /**
+   * Walks through logs while that pays. One guide may have only a part of the content, and a scan may still have been
+   * filling the queue. Resolves with false if the shift ends first.
+   */
+  async #leadWalks(scope: RoundScope, shift: Shift): Promise<boolean> {
+    for (let hasPaid = true; hasPaid;) {
+      const place = await this.#walk.plan(scope);
+      if (place === undefined) return true;
+      const round = await this.#openRound({ ...scope, open: [] }, shift);
+      if (round === undefined) return false;
+      await this.#walk.begin(round.id, place);
+      let goesOn = true;
+      while (goesOn && (await this.#walk.step(round, shift))) goesOn = await shift.goesOn();
+      hasPaid = this.#walk.judge(scope);
+      if (!goesOn) return false;
+    }
+    return true;
+  }
+
+  /** Resolves with undefined if the shift is over. */
+  async #openRound(plan: RoundPlan, shift: Shift): Promise<RepairRound | undefined> {
+    const { state, randomBytes } = this.#options;
     const id = Buffer.from(randomBytes(8)).toString('hex');
     if (!(await shift.goesOn())) return undefined;
     this.#hasRound = true;
+    const round: RepairRound = { ...plan, id, nextSpare: noSpare, waiting: 0 };
     // Gateways that still work on the previous round switch to this one after their current batch.
-    await roundRow.write(state, { ...plan, id, nextSpare: noSpare, waiting: 0 });
+    await roundRow.write(state, round);
+    return round;
+  }
+
+  /** Opens a round and works on it until all partitions are done. Resolves with undefined if the shift ends first. */
+  async #leadRound(plan: RoundPlan, shift: Shift): Promise<RoundResult | undefined> {
+    const { state, clock } = this.#options;
+    const id = (await this.#openRound(plan, shift))?.id;
+    if (id === undefined) return undefined;
     while (await shift.goesOn()) {
       const round = await roundRow.read(state);
       if (round?.id !== id) return undefined;
@@ -219,9 +273,8 @@ export class RepairQueue {
       const outcome = await this.#leases.work({ partition, run }, async ({ keep }) => {
         const round = await roundRow.read(state);
         if (round?.id !== id || !round.open.includes(partition)) return;
-        const goesOn = async (): Promise<boolean> =>
-          (await keep()) && (await roundRow.read(state))?.id === id;
-        const result = await this.#repairPartition({ round, partition }, { ...shift, goesOn });
+        const leased = this.#whileRound(id, { ...shift, goesOn: keep });
+        const result = await this.#repairPartition({ round, partition }, leased);
         if (result !== undefined) await finishPartition(state, { ...result, id, partition });
       });
       if (outcome !== 'held') return true;
@@ -245,7 +298,7 @@ export class RepairQueue {
         limit = Math.min(2 * limit, rowsPerPage);
         const { rows, next } = await readPartition(this.#options.state, request);
         const due = this.#batches.dueOf(rows);
-        const own = due.filter(({ spare }) => spare >= round.fromSpare && spare <= round.toSpare);
+        const own = due.filter((repair) => isInRound(round, repair));
         for (const { spare } of due) if (spare > round.toSpare) nextSpare = Math.min(nextSpare, spare);
         const stayed = await this.#batches.repair(own, shift);
         if (stayed === undefined) return undefined;
@@ -256,4 +309,10 @@ export class RepairQueue {
     }
     return { nextSpare, waiting };
   }
+}
+
+/** Returns the scope of a round for the most urgent of these repairs. */
+function firstScopeOf(repairs: readonly DueRepair[]): RoundScope {
+  const levels = [...new Set(repairs.map(({ row }) => levelOf(row.key)))];
+  return { levels, fromSpare: 0, toSpare: Math.min(...repairs.map(({ spare }) => spare)) };
 }

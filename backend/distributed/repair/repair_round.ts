@@ -24,7 +24,7 @@ export const roundRow = defineRow({
     /** The round takes content that can now lose at least `fromSpare` and at most `toSpare` further shards. */
     fromSpare: number,
     toSpare: number,
-    /** Partitions that are not done yet. */
+    /** Partitions that are not done yet. A round that walks a log (see log_walk.ts) has none. */
     open: arrayOf(number),
     /** Lowest number of spare shards among the content that was left for a later round, or `noSpare`. */
     nextSpare: number,
@@ -34,6 +34,17 @@ export const roundRow = defineRow({
 });
 
 export type RepairRound = ValueOf<typeof roundRow>;
+
+/** The repairs that belong to a round. */
+export type RoundScope = Pick<RepairRound, 'levels' | 'fromSpare' | 'toSpare'>;
+
+/** Returns whether a repair from one of the round's levels has the round's urgency. */
+export function isInRound(
+  { fromSpare, toSpare }: RoundScope,
+  { spare }: { readonly spare: number },
+): boolean {
+  return spare >= fromSpare && spare <= toSpare;
+}
 
 /** Summary of the rows that are still in the repair queue after a round. */
 export type RoundResult = Pick<RepairRound, 'nextSpare' | 'waiting'>;

@@ -100,7 +100,7 @@ async function* levelStarts(
  * Samples each partition by itself, because a scan fills them one after the other, and repairs empty each from its
  * front. Content IDs are evenly distributed, so the distance between the first rows tells how many follow.
  */
-async function sampleLevel(state: Pick<GlobalState, 'scan'>, level: number): Promise<WeighedRow[]> {
+export async function sampleLevel(state: Pick<GlobalState, 'scan'>, level: number): Promise<WeighedRow[]> {
   const samples = await Promise.all(
     Array.from({ length: partitionCount }, async (_, partition) => {
       const startAfter = partition === 0 ? repairRows.at(Buffer.of(level), lastArchiveId).key : undefined;

@@ -118,8 +118,12 @@ function repairKeys(content: ContentLayout): Uint8Array[] {
 
 /** Returns the row's key. Keys sort by the number of shards that can still be lost before the content is lost. */
 function repairKey(content: ContentLayout, missing: number): Uint8Array {
-  const spare = Math.max(content.parity - missing, 0);
-  return Buffer.concat([repairPrefix, Buffer.of(spare), content.contentId]);
+  return repairKeyAt(Math.max(content.parity - missing, 0), content.contentId);
+}
+
+/** Returns the key that the content has in one level of the queue. */
+export function repairKeyAt(level: number, contentId: Uint8Array): Uint8Array {
+  return Buffer.concat([repairPrefix, Buffer.of(level), contentId]);
 }
 
 /** Returns the level of a row: the number of spare shards in its key. */
