@@ -100,6 +100,15 @@ function eachWith(repair: (contentId: Uint8Array) => Promise<'whole'>): Repairer
 }
 
 describe('Repairer', () => {
+  it('tells the nodes how much of a large shard it will read next', async () => {
+    const contentId = await commit(randomBytes(12 * stripe));
+    const locator = await locatorOf(contentId);
+    await holder(cluster, locator, 4).delete({ contentId, index: 4 });
+    const reads = vi.spyOn(holder(cluster, locator, 0), 'get');
+    expect(await repairer.repair(contentId, { suspected: [], signal })).toBe('whole');
+    expect(reads.mock.calls.map(([, range]) => range!.followingBytes! / (stripe / 3))).toEqual([7, 2, 0]);
+  });
+
   it('rebuilds any two shards, byte for byte, of any size', async () => {
     for (const size of [1, 100, stripe, stripe + 1, 12 * stripe + 77]) {
       const bytes = randomBytes(size);

@@ -149,7 +149,9 @@ export async function fetchCuts(
     part,
     lengthBytes: blockLength(content, stripe),
   }));
-  await context.pace(cuts.reduce((sum, cut) => sum + cut.lengthBytes, 0));
+  const offset = (from.window.stripes[0] ?? 0) * content.blockSizeBytes;
+  const lengthBytes = cuts.reduce((sum, cut) => sum + cut.lengthBytes, 0);
+  await context.pace(lengthBytes);
   const blocks: Pieces[] = [];
   const { promise, resolve, reject } = Promise.withResolvers<undefined>();
   const fetch = new ShardFetch({
@@ -158,8 +160,9 @@ export async function fetchCuts(
     contentId: content.contentId,
     index: from.index,
     shardBytes: shardLength(content),
-    offset: (from.window.stripes[0] ?? 0) * content.blockSizeBytes,
+    offset,
     cuts,
+    followingBytes: context.shardBytes - offset - lengthBytes,
     clock,
     onCut: (_, cut) => {
       blocks.push(cut.pieces);
