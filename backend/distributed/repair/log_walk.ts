@@ -112,7 +112,7 @@ export class LogWalk {
     shift.onUsefulMs?.(clock.monotonicMs() - startMs);
     const due = this.#batches.dueOf(rows.flat()).filter((repair) => isInRound(round, repair));
     const before = this.#batches.counts.repaired;
-    if ((await this.#batches.repair(due, shift)) !== undefined) this.#page = undefined;
+    if ((await this.#batches.repair(due, { ...shift, overlaps: true })) !== undefined) this.#page = undefined;
     this.#tally.lookups += page.length;
     this.#tally.repairs += this.#batches.counts.repaired - before;
     return true;

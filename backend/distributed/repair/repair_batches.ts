@@ -2,6 +2,7 @@ import { byteString } from '../../../base/bytes/byte_string.ts';
 import type { Clock } from '../../../base/time/clock.ts';
 import type { Job } from '../../../base/async/job.ts';
 import type { Logger } from '../../../base/logger.ts';
+import { maxBatchBytes } from '../../../shards/shard_storage.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { removeAllUnchanged, type Row } from '../../state/state_rows.ts';
 import { decodeLocator } from '../locator.ts';
@@ -36,10 +37,17 @@ export interface Shift {
   readonly goesOn: () => Promise<boolean>;
   /** Called with time that was spent on repairs which succeeded. */
   readonly onUsefulMs?: (ms: number) => void;
+  /**
+   * Whether a batch of large contents runs beside the next one. Otherwise hard disks would rest at the end of each batch,
+   * and its few contents would load them unevenly. Default false.
+   */
+  readonly overlaps?: boolean;
 }
 
-/** Maximum number of running batches. All but one are left from outdated passes. */
+/** Maximum number of running batches. Unless two overlap, all but one are left from outdated passes. */
 const maxRunning = 3;
+/** Mean size from which the contents of a batch are mostly streamed, so that a second batch needs little memory. */
+const streamedBytes = maxBatchBytes / 2;
 
 /** Hands rows of the repair queue to the repairer in batches, and removes those that are done. */
 export class RepairBatches {
@@ -88,15 +96,23 @@ export class RepairBatches {
     const running = [...this.#running.values()];
     const left = repairs.filter(({ row }) => !running.some((names) => names.has(byteString(row.key))));
     let waiting = 0;
+    const begun: Promise<number>[] = [];
     while (left.length > 0) {
       while (this.#running.size >= maxRunning) await Promise.race(this.#running.keys());
-      if (!(await shift.goesOn())) return undefined;
+      if (!(await shift.goesOn())) {
+        await unlessAborted(Promise.all(begun), shift.outdated);
+        return undefined;
+      }
       const batch = this.#sizer.take(left);
       const work = this.#repairBatch(batch, shift).finally(() => this.#running.delete(work));
       this.#running.set(work, new Set(batch.map(({ row }) => byteString(row.key))));
-      const stayed = await unlessAborted(work, shift.outdated);
-      if (stayed === undefined || shift.signal.aborted) return undefined;
-      waiting += stayed;
+      begun.push(work);
+      const staysOpen = shift.overlaps === true && left.length > 0 && this.#mayOverlap(batch);
+      for (const awaited of begun.splice(0, begun.length - Number(staysOpen))) {
+        const stayed = await unlessAborted(awaited, shift.outdated);
+        if (stayed === undefined || shift.signal.aborted) return undefined;
+        waiting += stayed;
+      }
     }
     return waiting;
   }
@@ -104,6 +120,12 @@ export class RepairBatches {
   /** Waits until no batch is running. */
   async settled(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running.keys());
+  }
+
+  #mayOverlap(batch: readonly DueRepair[]): boolean {
+    const totalBytes = batch.reduce((sum, { bytes }) => sum + bytes, 0);
+    // The job takes smaller steps while clients need the machine.
+    return totalBytes >= batch.length * streamedBytes && this.#job.atOnce(2) === 2;
   }
 
   /** Resolves with the number of rows that stay in the queue. Never rejects. */

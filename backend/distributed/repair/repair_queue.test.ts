@@ -240,6 +240,25 @@ describe('on hard disks', () => {
     expect([order(), state.rows.size]).toEqual([ids, 0]);
   });
 
+  it.each([
+    [32 * 1024 ** 2, 2],
+    [1024 ** 2, 1],
+  ])(
+    'runs batches of objects with %i bytes %i at a time, and waits for them when it stops',
+    async (sizeBytes, most) => {
+      listLog(1, await queue(300, { sizeBytes }));
+      const counts: number[] = [];
+      let running = 0;
+      const leader = worker('a', async () => {
+        counts.push((running += 1));
+        await new Promise(setImmediate);
+        running -= 1;
+      });
+      expect(await leader.pass({ ...run, keep: async () => counts.length < 5 })).toBe(false);
+      expect([Math.max(...counts), running]).toEqual([most, 0]);
+    },
+  );
+
   it('shares the pages, and repairs the least protected content first', async () => {
     const later = await queue(1500);
     const first = await queue(500, { missing: [0, 1] });
