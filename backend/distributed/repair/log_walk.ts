@@ -33,7 +33,7 @@ export const walkRow = defineRow({
 });
 
 /** A position in the log of a guide. */
-export interface WalkPlace {
+interface WalkPlace {
   readonly node: number;
   readonly segment: number;
   readonly offset: number;
@@ -64,7 +64,7 @@ export class LogWalk {
   readonly #batches: RepairBatches;
   /** The page that this process has taken. It stays when a shift ends, because no other process will get it. */
   #page: { readonly toSpare: number; readonly contentIds: readonly ContentId[] } | undefined;
-  /** Number of contents that this process has looked up since the last `judge`, and of those that it has repaired. */
+  /** Number of contents in the pages that this process has finished since the last `judge`, and of its repairs. */
   #tally = { lookups: 0, repairs: 0 };
   /** End of the rest by the monotonic clock, for each `toSpare` of a round. */
   readonly #restsUntilMs = new Map<number, number>();
@@ -112,9 +112,12 @@ export class LogWalk {
     shift.onUsefulMs?.(clock.monotonicMs() - startMs);
     const due = this.#batches.dueOf(rows.flat()).filter((repair) => isInRound(round, repair));
     const before = this.#batches.counts.repaired;
-    if ((await this.#batches.repair(due, { ...shift, overlaps: true })) !== undefined) this.#page = undefined;
-    this.#tally.lookups += page.length;
+    const isDone = (await this.#batches.repair(due, { ...shift, overlaps: true })) !== undefined;
     this.#tally.repairs += this.#batches.counts.repaired - before;
+    if (isDone) {
+      this.#tally.lookups += page.length;
+      this.#page = undefined;
+    }
     return true;
   }
 

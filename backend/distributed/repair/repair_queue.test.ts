@@ -319,10 +319,15 @@ describe('on hard disks', () => {
     expect(order()).toEqual(ids);
   });
 
-  it('stops after the current batch when it may not go on', async () => {
-    const asked = listLog(1, await queue(1500));
-    expect(await worker('a').pass({ ...run, keep: async () => begun.length === 0 })).toBe(false);
+  it('stops for a pause before the next batch, and then goes on in the same order', async () => {
+    const ids = await queue(1500);
+    const asked = listLog(1, ids);
+    const leader = worker('a');
+    expect(await leader.pass({ ...run, keep: async () => asked.length === 0 })).toBe(false);
+    expect(await leader.pass({ ...run, keep: async () => begun.length === 0 })).toBe(false);
     expect([begun.length, asked]).toEqual([4, [0]]);
+    await passWith(leader);
+    expect(order()).toEqual(ids);
   });
 
   it("doesn't search a long log for a few repairs", async () => {
