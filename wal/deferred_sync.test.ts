@@ -58,6 +58,22 @@ describe('appends that defer their sync', () => {
   });
 });
 
+it('prefetches one range after the other', async () => {
+  let [running, most] = [0, 0];
+  const timed: DiskObserver['timed'] = (operation, run) => {
+    if (operation !== 'read') return run();
+    most = Math.max(most, ++running);
+    return run().finally(() => running--);
+  };
+  const disk = observedFileSystem(new SimulatedDisk(new Random(1)), { timed, foundDamage: () => undefined });
+  await using log = await open(disk);
+  const positions = await log.append([record, record, record]);
+  await Promise.all(
+    [...positions, { segment: 9, offset: 64, lengthBytes: 9 }].map((one) => log.prefetch(one)),
+  );
+  expect(most).toBe(1);
+});
+
 describe('a log that measures its disk', () => {
   it('takes it for a hard disk until several syncs in a row were quick', async () => {
     let isSlow = true;

@@ -104,6 +104,7 @@ export class Log implements AppendLog {
   #failure: Error | undefined;
   #closing: Promise<void> | undefined;
   #released: Promise<void> | undefined;
+  #prefetching: Promise<unknown> = Promise.resolve();
   #borrowedBytes = 0;
   #free = { bytes: 0, checkedAtMs: -Infinity };
   /** The refusal of an append whose successors were to follow it in order. */
@@ -239,9 +240,14 @@ export class Log implements AppendLog {
     return readRun(this.#source, positions);
   }
 
-  /** Brings a range of a segment into the page cache. It checks nothing, and leaves errors to the reads that follow. */
+  /**
+   * Brings a range of a segment into the page cache. It checks nothing, and leaves damage to the reads that follow. The
+   * calls take turns, because the system would cut simultaneous reads into small pieces, with a seek for each.
+   */
   prefetch(range: Position): Promise<void> {
-    return prefetch(this.#source, range);
+    const done = this.#prefetching.then(() => prefetch(this.#source, range));
+    this.#prefetching = Promise.allSettled([done]);
+    return done;
   }
 
   scan(from?: LogPoint, options: ScanOptions = {}): AsyncGenerator<ScanItem> {

@@ -121,25 +121,18 @@ describe('compaction', () => {
 });
 
 describe('reading from a hard disk', () => {
-  it('fetches each run once, one at a time, and nothing that the reader will not ask for', async () => {
+  it('fetches each run once, and nothing that the reader will not ask for', async () => {
     const { store } = await open();
     await putTogether(store, 1);
-    const prefetch = store.log.prefetch.bind(store.log);
-    const fetched: number[] = [];
-    let running = 0;
-    vi.spyOn(store.log, 'prefetch').mockImplementation(async (range) => {
-      expect(++running).toBe(1);
-      await prefetch(range);
-      fetched.push(Math.round(range.lengthBytes / mib));
-      running -= 1;
-    });
+    const prefetch = vi.spyOn(store.log, 'prefetch');
+    const fetched = () => prefetch.mock.calls.map(([range]) => Math.round(range.lengthBytes / mib));
     await read(store, 0, { offset: 7 * mib, lengthBytes: 100 });
-    expect(fetched).toEqual([]);
+    expect(fetched()).toEqual([]);
     const windows = [0, 1, 2, 3, 4, 5].map((at) =>
       read(store, 0, { offset: at * mib, lengthBytes: mib, followingBytes: (5 - at) * mib }),
     );
     expect(Buffer.concat(await Promise.all(windows)).equals(bytes.subarray(0, 6 * mib))).toBe(true);
-    expect(fetched).toEqual([4, 2]);
+    expect(fetched()).toEqual([4, 2]);
   });
 
   it('reports damage only for the block that has it', async () => {

@@ -4,7 +4,7 @@ import { diskRunBytes } from './gathered_runs.ts';
 import { blockPosition, type LiveEntry } from './shard_format.ts';
 
 /** A hard disk reads through a gap of this size sooner than it seeks past it. */
-const maxGapBytes = 1024 * 1024;
+export const maxPrefetchedGapBytes = 1024 * 1024;
 /** Up to this size, the reads of the blocks begin together anyway, and shouldn't wait for long runs. */
 const maxShortBytes = 768 * 1024;
 /** So many runs take about two seconds. Further readers go block by block. */
@@ -18,15 +18,11 @@ interface FetchedRun {
   readonly sinceMs: number;
 }
 
-/**
- * Brings the blocks that a reader will ask for into the page cache, a long run at a time. The runs take turns, because the
- * system would cut simultaneous reads into small pieces, with a seek for each.
- */
+/** Brings the blocks that a reader will ask for into the page cache, a long run at a time. */
 export class RunPrefetcher {
   readonly #log: Pick<Log, 'prefetch'>;
   /** By the positions of their blocks, the oldest first. */
   readonly #fetched = new Map<string, FetchedRun>();
-  #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
   constructor(log: Pick<Log, 'prefetch'>) {
@@ -49,7 +45,7 @@ export class RunPrefetcher {
       const next = blockPosition(entry, number);
       if (next?.segment !== start.segment || this.#runOf(next) !== undefined) break;
       const gapBytes = next.offset - start.offset - lengthBytes;
-      if (gapBytes < 0 || gapBytes > maxGapBytes) break;
+      if (gapBytes < 0 || gapBytes > maxPrefetchedGapBytes) break;
       blocks.push(next);
       lengthBytes += gapBytes + next.lengthBytes;
     }
@@ -58,10 +54,9 @@ export class RunPrefetcher {
 
   #start(blocks: readonly Position[], range: Position): Promise<void> {
     this.#waiting += 1;
-    const done = this.#last.then(() => this.#log.prefetch(range)).finally(() => (this.#waiting -= 1));
-    this.#last = Promise.allSettled([done]);
+    const done = this.#log.prefetch(range).finally(() => (this.#waiting -= 1));
     // Only the reader that began the run gets its error. The others meet their own, if the disk has failed.
-    const run = { done: this.#last.then(() => undefined), sinceMs: performance.now() };
+    const run = { done: done.catch(() => undefined), sinceMs: performance.now() };
     for (const block of blocks) {
       this.#fetched.delete(keyOf(block));
       this.#fetched.set(keyOf(block), run);

@@ -97,18 +97,4 @@ describe('batches on a hard disk', () => {
       expect(spans).toEqual([43, 13, 19]);
     },
   );
-
-  it('take turns with their runs', async () => {
-    await reopenAsHardDisk();
-    const shards = newShards(20);
-    await store.background.putMany(shards);
-    const events: string[] = [];
-    vi.spyOn(store.log, 'prefetch').mockImplementation(async () => {
-      events.push('begin');
-      await new Promise(setImmediate);
-      events.push('end');
-    });
-    await Promise.all([shards.slice(0, 10), shards.slice(10)].map((some) => store.background.getMany(some)));
-    expect(events).toEqual(['begin', 'end', 'begin', 'end']);
-  });
 });

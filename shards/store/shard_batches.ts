@@ -15,6 +15,7 @@ import {
 import { getWhole, streamOf } from '../single_calls.ts';
 import type { DiskPace } from './disk_pace.ts';
 import { diskRunBytes } from './gathered_runs.ts';
+import { maxPrefetchedGapBytes } from './run_prefetcher.ts';
 import { blockPosition, encodeBlockKey, RECORD_BLOCK, type LiveEntry } from './shard_format.ts';
 import type { ShardIndex } from './shard_index.ts';
 import { liveEntry } from './shard_reader.ts';
@@ -24,8 +25,6 @@ export interface BatchSource extends Pick<ShardStorage, 'get' | 'put' | 'stat'> 
   readonly log: Log;
   readonly index: ShardIndex;
   readonly pace: DiskPace;
-  /** Brings a range into the page cache, after the ranges that were asked for earlier. */
-  readonly prefetch: (range: Position) => Promise<void>;
   /** Returns the key of a shard in the index. Throws if the shard is invalid or the store doesn't work. */
   readonly keyOf: (shard: ShardKey) => Buffer;
 }
@@ -37,8 +36,6 @@ const readsAtOnce = 4;
 /** Shards with at most this gap between them are read together, because the gap costs less than another call. */
 const maxGapBytes = 64 * 1024;
 const maxRunBytes = 512 * 1024;
-/** A hard disk reads through a gap of this size sooner than it seeks past it. */
-const maxPrefetchedGapBytes = 1024 * 1024;
 /** A stretch ends with the shard that makes it a full run, unless that one is spread far. */
 const maxStretchBytes = 2 * diskRunBytes;
 
@@ -84,7 +81,7 @@ export async function getMany(
     const bytes = runs.flat().reduce((sum, { shard }) => sum + shard.sizeBytes, 0);
     await source.pace.repair({ bytes, operations: runs.length }, signal);
     for (const stretch of runs.flat().flatMap((one) => stretches.get(one) ?? []))
-      await source.prefetch(stretch);
+      await source.log.prefetch(stretch);
     await Promise.all(
       runs.map(async (run) => {
         const records = run.length > 1 ? await source.log.readRun(run.map(({ position }) => position)) : [];

@@ -200,8 +200,6 @@ export class ShardStore implements ShardStorage {
   readonly #lineage: LineageFile;
   readonly #sawClient = (): void => this.pace.clients.saw();
   readonly #startCheck: StartCheck;
-  /** The prefetches of batches take turns, because simultaneous reads would be cut into pieces with a seek for each. */
-  #prefetching: Promise<unknown> = Promise.resolve();
   #compacting = false;
   /** Segments that compaction kept because of damage, with the live bytes that they had then. */
   readonly #kept = new Map<number, number>();
@@ -729,11 +727,6 @@ export class ShardStore implements ShardStorage {
       log: this.#log,
       index: this.#index,
       pace: this.pace,
-      prefetch: (range) => {
-        const done = this.#prefetching.then(() => this.#log.prefetch(range));
-        this.#prefetching = Promise.allSettled([done]);
-        return done;
-      },
       get: (shard, range) => this.#get(shard, range),
       put: (shard, options, body, signal) => this.#put(shard, { options, body, signal }),
       stat: (shard) => this.stat(shard),
