@@ -309,6 +309,8 @@ export class DistributedDataStore implements DataStore {
     const content = decodeLocator(locator);
     const { contentId } = content;
     if (content.placement.length === 0) return [];
+    const waking = this.#options.state.sleep?.wake();
+    if (waking !== undefined) await waking;
     this.#epochs.doubt();
     const { clock } = this.#options;
     const slowNodes = this.#slowNodes.removals;

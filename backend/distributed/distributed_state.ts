@@ -1,3 +1,4 @@
+import { abortable } from '../../base/async/waiting.ts';
 import {
   essential,
   type Batch,
@@ -7,7 +8,7 @@ import {
   type ScanRequest,
   type WriteOptions,
 } from '../../s3db/database.ts';
-import type { GlobalState, Table } from '../state/global_state.ts';
+import type { GlobalState, SleepingDisks, Table } from '../state/global_state.ts';
 import { scanPages } from '../state/state_rows.ts';
 import { refuseUndeclared } from '../state/key_guard.ts';
 
@@ -15,10 +16,12 @@ const keysPerPage = 1000;
 
 /** GlobalState in the metadata database, shared by all gateways. */
 export class DistributedState implements GlobalState {
+  readonly sleep: SleepingDisks | undefined;
   readonly #database: Database;
 
   /** Takes ownership of the database: closing this state closes it. */
-  constructor(database: Database) {
+  constructor(database: Database, sleep?: SleepingDisks) {
+    this.sleep = sleep;
     this.#database = database;
   }
 
@@ -51,6 +54,8 @@ export class DistributedState implements GlobalState {
 
   async batch(batch: Batch, options?: WriteOptions): Promise<void> {
     refuseUndeclared(batch);
+    const waking = this.sleep?.wake(batch);
+    if (waking !== undefined) await abortable(options?.signal, () => waking);
     await this.#database.batch(batch, options);
   }
 

@@ -4,10 +4,12 @@ import { encode } from 'cborg';
 import { describe, expect, it } from 'vitest';
 
 import { UnavailableError } from '../../s3db/errors.ts';
+import { EpochWatch } from './audit/epoch_watch.ts';
 import { decodeEpochRow, epochKey, epochPrefix, Epochs } from './epochs.ts';
 import type { EpochsOptions } from './epochs.ts';
 import { encodeMembers, membersKey } from './members/members.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
+import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { MemoryState } from '../testing/memory_state.ts';
 
 const minute = 60_000;
@@ -54,6 +56,55 @@ function changeAfterNextRead(state: MemoryState, version: number): void {
     return row;
   };
 }
+
+describe('while the disks sleep', () => {
+  function openAsleep(options: Partial<EpochsOptions> = {}) {
+    const parts = open(options);
+    const sleep = { isAsleep: true, wake: () => undefined };
+    Object.assign(parts.state, { sleep });
+    const watch = new EpochWatch({ ...parts, logger: quietLogger }, () => undefined);
+    const pass = async (minutes: number): Promise<void> => {
+      for (let left = minutes; left > 0; left--) {
+        await parts.clock.advance(minute);
+        await watch.expire();
+      }
+    };
+    return { ...parts, sleep, pass };
+  }
+
+  it('an unused epoch stays as it is, and the first write after hours gets a new one', async () => {
+    const { epochs, state, sleep, pass, warnings } = openAsleep();
+    const first = await epochs.acquire();
+    first.release();
+    const row = await state.get('state', epochKey(first.epoch));
+    await pass(300);
+    expect(await state.get('state', epochKey(first.epoch))).toEqual(row);
+    sleep.isAsleep = false;
+    const next = await epochs.acquire();
+    await pass(2);
+    expect(next.epoch).not.toBe(first.epoch);
+    expect([await rows(state), warnings]).toEqual([[next.epoch], []]);
+  });
+
+  it('the epoch of a running write is renewed', async () => {
+    const { epochs, state, pass } = openAsleep();
+    const { epoch } = await epochs.acquire();
+    const row = await state.get('state', epochKey(epoch));
+    await pass(11);
+    expect(await state.get('state', epochKey(epoch))).not.toEqual(row);
+  });
+
+  it('the epochs of older members and of a dead process still end', async () => {
+    let version = 1;
+    const { epochs, state, clock, pass } = openAsleep({ membersVersion: () => version });
+    await setMembers(state, version);
+    (await epochs.acquire()).release();
+    await state.set('state', epochKey(7n), encode([2, 'dead', clock.nowMs() - 1, 30 * minute, 1, 0]));
+    version = 2;
+    await pass(50);
+    expect(await rows(state)).toEqual([]);
+  });
+});
 
 describe('Epochs', () => {
   it('begins one with the first write, and all writes of the hour share it', async () => {

@@ -2,7 +2,7 @@ import type { Logger } from '../../base/logger.ts';
 import { encode } from 'cborg';
 import { decodeList } from '../../base/bytes/cbor_record.ts';
 
-import { essential, type Condition } from '../../s3db/database.ts';
+import { essential, type Batch, type Condition } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import type { GlobalState } from '../state/global_state.ts';
@@ -18,6 +18,8 @@ const defaultLeaseMs = 30 * 60_000;
  * check.
  */
 const confirmEveryMs = 1000;
+/** Whether shards are real work shows in the batch that references them. */
+const noChange: Batch = { conditions: [], operations: [] };
 
 /** Key prefix of the epoch rows in table `state`. FORMAT.md describes key and value. */
 export const epochPrefix: Uint8Array = stateKey('epoch/');
@@ -145,6 +147,9 @@ export class Epochs {
    */
   async acquire(): Promise<EpochUse> {
     if (this.#closed) throw new UnavailableError('the data store is closed');
+    // Repair and the archive write shards without a client that has woken the disks.
+    const waking = this.#options.state.sleep?.wake(noChange);
+    if (waking !== undefined) await waking;
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#checkRequested && nowMs - this.#confirmedMs >= confirmEveryMs) {
       this.#confirming ??= this.#confirm().finally(() => (this.#confirming = undefined));
@@ -184,11 +189,21 @@ export class Epochs {
   /** Renews active epochs and removes finished ones. A timer calls this; tests call it directly. */
   async tend(): Promise<void> {
     for (const epoch of [...this.#epochs.values()]) {
+      if (this.#sleeps(epoch)) continue;
       const nowMs = this.#options.clock.monotonicMs();
       const over = epoch !== this.#current || this.#isOver(epoch);
       if (over && epoch.uses === 0 && nowMs - epoch.lastUseMs >= this.#lingerMs) await this.#remove(epoch);
       else if (epoch.leasedUntilMs - nowMs <= (this.#leaseMs * 2) / 3) await this.#renew(epoch);
     }
+  }
+
+  /**
+   * Returns whether the row stays as it is, because the disks sleep. It then only keeps orphans for longer, and no write
+   * uses it after its lease. An epoch of older members must still end, because a drain waits for that.
+   */
+  #sleeps({ uses, membersVersion }: Epoch): boolean {
+    const isCurrent = membersVersion === (this.#options.membersVersion?.() ?? membersVersion);
+    return this.#options.state.sleep?.isAsleep === true && uses === 0 && isCurrent;
   }
 
   async #confirm(): Promise<void> {

@@ -83,7 +83,7 @@ export interface ServerOptions
     FilesystemBackendOptions,
     Pick<MetadataPlace, 'recoverCommand'>,
     Pick<EngineOptions, 'onJob' | 'hasOtherGateways' | 'keepForBackupBytes'>,
-    Pick<LocalStateOptions, 'takesAnyKey'> {
+    Pick<LocalStateOptions, 'takesAnyKey' | 'sleep'> {
   readonly disk?: DiskObserver;
   /** Whether the database `users/` is opened too. The caller closes it. Default: false. */
   readonly hasUsers?: boolean;

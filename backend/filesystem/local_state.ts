@@ -16,7 +16,7 @@ import { failureOf, openRebuiltTables, type RebuiltTablesOptions } from '../../s
 import type { RowChanges } from '../../s3db/tables/row_changes.ts';
 import { scanLevel } from '../../s3db/tables/scan.ts';
 import { compactTables } from '../../s3db/tables/space_reclaim.ts';
-import type { GlobalState, Table } from '../state/global_state.ts';
+import type { GlobalState, SleepingDisks, Table } from '../state/global_state.ts';
 import { scanPages } from '../state/state_rows.ts';
 import { damageIn, markDamaged } from './archive/damage.ts';
 import { LevelArchive, type ArchiveOptions } from './archive/level_archive.ts';
@@ -34,6 +34,7 @@ const machineClocks: MachineClocks = { wall: () => Date.now(), monotonic: () => 
 
 export type LocalStateOptions = RebuiltTablesOptions & {
   readonly clocks?: MachineClocks;
+  readonly sleep?: SleepingDisks | undefined;
   /** Whether table `state` also takes keys that keys.ts doesn't declare. Default: false. */
   readonly takesAnyKey?: boolean;
   /** Counts all writes, for threads that keep copies of rows. */
@@ -54,6 +55,7 @@ interface Waiting {
  * the state of the disk is then unknown. With an archive, damage makes it refuse everything until that is mended.
  */
 export class LocalState implements GlobalState {
+  readonly sleep: SleepingDisks | undefined;
   #level: BytesLevel;
   #archive: LevelArchive | undefined;
   #mending: Promise<void> | undefined;
@@ -76,6 +78,7 @@ export class LocalState implements GlobalState {
       readonly opened: LevelArchive | undefined;
     },
   ) {
+    this.sleep = parts.sleep;
     this.#level = level;
     this.#clock = parts.clock;
     this.#takesAnyKey = parts.takesAnyKey ?? false;
@@ -175,6 +178,8 @@ export class LocalState implements GlobalState {
   }
 
   async batch(batch: Batch): Promise<void> {
+    const waking = this.sleep?.wake(batch);
+    if (waking !== undefined) await waking;
     this.#assertUsable();
     validateBatch(batch);
     if (!this.#takesAnyKey) refuseUndeclared(batch);

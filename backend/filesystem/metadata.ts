@@ -23,7 +23,7 @@ export interface MetadataPlace extends Pick<ArchiveOptions, 'recoverCommand'> {
   readonly logger: Logger;
 }
 
-interface MetadataOptions extends MetadataPlace {
+interface MetadataOptions extends MetadataPlace, Pick<LocalStateOptions, 'sleep'> {
   /** Whether `users/` is opened too. */
   readonly hasUsers: boolean;
   readonly state?: LocalStateOptions;
@@ -71,16 +71,16 @@ export async function openStoppedMetadata(place: MetadataPlace): Promise<LocalDa
 export async function openMetadata(
   options: MetadataOptions,
 ): Promise<{ readonly state: LocalState; readonly users: LocalState | undefined }> {
-  const { logger } = options;
+  const { logger, sleep } = options;
   await refuseConverted(options);
   await refuseOtherPlace(options);
   await using undo = new AsyncDisposableStack();
   const directories: string[] = [];
   const open = async (name: keyof LocalDatabases, more?: LocalStateOptions): Promise<LocalState> => {
     const place = await placeOf(name, options);
-    const archive = { ...place, ...options.archive };
+    const archive = { ...place, ...options.archive, sleep };
     directories.push(place.directory);
-    return undo.adopt(await LocalState.open(place.directory, { ...more, logger, archive }), (one) =>
+    return undo.adopt(await LocalState.open(place.directory, { ...more, logger, archive, sleep }), (one) =>
       one.close(),
     );
   };

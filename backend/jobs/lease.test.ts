@@ -35,6 +35,21 @@ describe('Lease', () => {
     expect(await make('b').during(async () => 'b', AbortSignal.abort())).toBe('b');
   });
 
+  it('is kept without a write while the disks sleep, and renewed afterwards', async () => {
+    const { state, clock, make } = setUp();
+    const sleep = { isAsleep: true, wake: () => undefined };
+    Object.assign(state, { sleep });
+    const lease = make('a');
+    await lease.keep();
+    const row = await state.get('state', key);
+    await clock.advance(100 * leaseMs);
+    expect([await lease.keep(), await state.get('state', key)]).toEqual([true, row]);
+    sleep.isAsleep = false;
+    await clock.advance(leaseMs);
+    expect(await lease.keep()).toBe(true);
+    expect(await state.get('state', key)).not.toEqual(row);
+  });
+
   it('has one holder, and passes on when that one renews it no more', async () => {
     const { clock, make } = setUp();
     const [a, b] = [make('a'), make('b')];

@@ -18,7 +18,8 @@ export interface LeaseOptions {
   readonly holder: string;
   /**
    * Whether no other process is expected. Renewals then only read the row, so an idle store doesn't write for them. If
-   * another process comes after all, it takes the lease, and renewals are written from then on.
+   * another process comes after all, it takes the lease, and renewals are written from then on. While the disks sleep,
+   * every lease is renewed in this way.
    */
   readonly isAlone?: boolean | undefined;
   /** Default: the system clock. */
@@ -116,9 +117,10 @@ export class Lease {
     const { state, key } = this.#options;
     const found = await state.get('state', key);
     const nowMs = this.#clock.monotonicMs();
-    if (this.#isAlone && this.#mine !== undefined) {
-      this.#isAlone = found !== undefined && Buffer.compare(found, this.#mine) === 0;
-      if (this.#isAlone && this.#hasAsked === this.#wantsHelp) {
+    if ((this.#isAlone || state.sleep?.isAsleep === true) && this.#mine !== undefined) {
+      const isMine = found !== undefined && Buffer.compare(found, this.#mine) === 0;
+      this.#isAlone &&= isMine;
+      if (isMine && this.#hasAsked === this.#wantsHelp) {
         this.#renewedMs = nowMs;
         return true;
       }

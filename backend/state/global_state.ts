@@ -33,7 +33,21 @@ export interface GlobalState {
   isChecked?(): Promise<boolean>;
   /** Resolves when the store's own archive has all rows that were read so far. Absent if it keeps none itself. */
   syncArchive?(): Promise<void>;
+  /** Absent unless the store lets its disks sleep. Each batch wakes them, and waits for that before its deadline begins. */
+  readonly sleep?: SleepingDisks | undefined;
   close(): Promise<void>;
+}
+
+/** The disks of a store that only one process uses, and that leaves them alone while it is idle. */
+export interface SleepingDisks {
+  /** Work that only shows that this process is alive must not write while this is true. */
+  readonly isAsleep: boolean;
+  /**
+   * Announces work for the disks. Returns undefined if they are awake, and otherwise a promise that resolves when each
+   * has answered or was given up.
+   * @param batch the work, if it is a change of the metadata
+   */
+  wake(batch?: Batch): Promise<void> | undefined;
 }
 
 /**

@@ -34,6 +34,8 @@ export class KeyUses {
 
   /** Notes a use. While too many writes are in progress it is left out, and the key's next use is noted instead. */
   note(accessKeyId: string, service: string): void {
+    // Only health checks and scrapes get here without having woken the disks.
+    if (this.#options.state.sleep?.isAsleep === true) return;
     const atMs = Math.floor(this.#options.clock());
     if (isRecent(this.#notedMs.get(accessKeyId), atMs) || this.#writes >= maxWrites) return;
     this.#notedMs.delete(accessKeyId);

@@ -52,7 +52,7 @@ export class Session {
     const { archiver } = open.history;
     const confirm = await beforeCopy(state);
     const startMs = clock.monotonicMs();
-    const copied = await archiver.copyLog(all ? 0 : idleMs);
+    const copied = await archiver.copyLog(all ? 0 : this.#isAsleep ? Infinity : idleMs);
     const { covered, restorableUntilMs } = archiver;
     if (covered !== undefined && restorableUntilMs !== undefined && open.upkeep.damage === undefined) {
       this.#position = { index: covered.last, untilMs: covered.untilMs };
@@ -68,6 +68,7 @@ export class Session {
     const { history, upkeep } = this.#open;
     const { clock, disks } = this.#ports;
     const isUrgent = !upkeep.hasYielded && (history.archiver.needsBase || upkeep.spare === undefined);
+    if (!isUrgent && this.#isAsleep) return;
     if (!isUrgent && this.#since('upkeep') < Math.max(upkeepMs.least, upkeepMs.perFile * upkeep.count))
       return;
     await upkeep.run(signal);
@@ -88,12 +89,17 @@ export class Session {
       const hasNews = (['state', 'index', 'problem', 'spare'] as const).some(
         (field) => next[field] !== before?.[field],
       );
+      if (!hasNews && this.#isAsleep) return undefined;
       const isLate = next.state === 'running' && next.lagMs > usualLagMs;
       const pauseMs = isLate || before?.isIdle !== true ? reportMs.busy : reportMs.idle;
       return hasNews || this.#since('report') >= pauseMs
         ? { ...next, isIdle: !hasNews && !isLate }
         : undefined;
     });
+  }
+
+  get #isAsleep(): boolean {
+    return this.#ports.state.sleep?.isAsleep === true;
   }
 
   async #begin(): Promise<{ readonly history: History; readonly upkeep: Upkeep } | undefined> {

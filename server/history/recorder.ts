@@ -145,6 +145,8 @@ export class HistoryRecorder implements HistorySource {
 
   async #record(signal: AbortSignal): Promise<void> {
     await this.#sample();
+    // The intervals are kept in memory until the disks wake.
+    if (this.#options.state.sleep?.isAsleep === true) return;
     // The jobs read their pauses from the database, and the end of the process must not wait for that.
     const report = await abortable(signal, () => this.#report());
     const changed = [...this.#intervals.values()]

@@ -14,6 +14,7 @@ type EpochPorts = Pick<RepairPorts, 'state' | 'clock' | 'logger'>;
 export class EpochWatch {
   readonly #ports: EpochPorts;
   readonly #onEnd: () => void;
+  readonly #startedMs: number;
   /** Epoch rows and the time when this process first saw their current value. */
   readonly #seen = new Map<bigint, { readonly value: Uint8Array; readonly sinceMs: number }>();
 
@@ -21,6 +22,7 @@ export class EpochWatch {
   constructor(ports: EpochPorts, onEnd: () => void) {
     this.#ports = ports;
     this.#onEnd = onEnd;
+    this.#startedMs = ports.clock.nowMs();
   }
 
   /** Returns the epochs that have not ended. */
@@ -36,7 +38,9 @@ export class EpochWatch {
     for (const epoch of this.#seen.keys()) if (!rows.has(epoch)) this.#ended(epoch);
     for (const [epoch, { key, value }] of rows) {
       const seen = this.#seen.get(epoch);
-      if (seen === undefined || Buffer.compare(seen.value, value) !== 0) {
+      // While the disks sleep, the threads of this process renew no epoch, although they are alive.
+      const sleeps = state.sleep?.isAsleep === true && decodeEpochRow(value).startedMs >= this.#startedMs;
+      if (seen === undefined || Buffer.compare(seen.value, value) !== 0 || sleeps) {
         this.#seen.set(epoch, { value, sinceMs: nowMs });
         continue;
       }

@@ -6,6 +6,7 @@ import { logLimitBytes } from '../../../s3db/backup/archive/budget.ts';
 import type { Base } from '../../../s3db/backup/archive/catalog.ts';
 import type { SnapshotRow } from '../../../s3db/state/state_snapshot.ts';
 import { openValue, type BytesLevel, type LevelOperation } from '../../../s3db/tables/level_tables.ts';
+import type { SleepingDisks } from '../../state/global_state.ts';
 import { namesOf } from './archive_folder.ts';
 import { ChainWriter } from './chain_writer.ts';
 import type { ArchivedPlace, OpenedLevel } from './compare.ts';
@@ -20,6 +21,8 @@ export interface ArchiveOptions extends ArchivedPlace, ArchiveDisk {
   readonly windowMs?: number | undefined;
   /** Least time between two checks of all files. Default: ten minutes. */
   readonly checkEveryMs?: number | undefined;
+  /** While the disks sleep, checks and pruning wait for the next work. */
+  readonly sleep?: SleepingDisks | undefined;
 }
 
 const turnMs = 2000;
@@ -178,9 +181,9 @@ export class LevelArchive {
   }
 
   async #maintain(signal: AbortSignal): Promise<void> {
-    const { folder, windowMs = 0 } = this.#options;
+    const { folder, windowMs = 0, sleep } = this.#options;
     const due = this.#dueMs;
-    if (this.#abandoned.signal.aborted) return;
+    if (this.#abandoned.signal.aborted || (sleep?.isAsleep === true && this.#base !== undefined)) return;
     await this.level.confirmOwner();
     try {
       await this.#checkIfDue(signal);
