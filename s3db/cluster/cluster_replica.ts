@@ -74,6 +74,8 @@ interface ClusterReplicaOptions {
   readonly comparison?: ComparisonTiming;
   /** Lets a comparison of the replicas rest for the clients of this process. */
   readonly admission?: Admission | undefined;
+  /** Wakes sleeping disks. A leader whose write has to wait for them would step down. */
+  readonly wakeDisks?: (() => Promise<void> | undefined) | undefined;
   readonly rowChanges?: RowChanges;
 }
 
@@ -395,6 +397,7 @@ export class ClusterReplica {
     const { state } = files;
     const comparer = new StateComparer({
       admission: this.#options.admission,
+      wakeDisks: this.#options.wakeDisks,
       cluster: () => state.cluster,
       logTimeMs: () => state.applied.logTimeMs,
       status: () => this.driver.status(),

@@ -479,6 +479,7 @@ export class S3dbServer {
         preference: options.preference,
         comparison: options.comparison,
         admission: options.admission,
+        wakeDisks: options.wakeDisks,
         rowChanges: options.rowChanges,
         reserveBytes: options.reserveBytes,
         timing: options.timing,

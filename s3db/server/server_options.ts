@@ -86,6 +86,8 @@ export interface S3dbServerOptions extends DbAddress {
   readonly comparison?: ComparisonTiming;
   /** Lets a comparison of the replicas rest for the clients of this process. */
   readonly admission?: Admission | undefined;
+  /** Wakes sleeping disks. A leader whose write has to wait for them would step down. */
+  readonly wakeDisks?: (() => Promise<void> | undefined) | undefined;
   /** Shared by the replicas of this database in this process, and by the threads that keep copies of its rows. */
   readonly rowChanges?: RowChanges | undefined;
   /** Encodings of the commands that this program supports. */

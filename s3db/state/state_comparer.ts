@@ -35,6 +35,8 @@ interface StateComparerOptions {
   readonly newId: () => string;
   readonly timing?: ComparisonTiming;
   readonly admission?: Admission | undefined;
+  /** Wakes sleeping disks. A leader whose write has to wait for them would step down. */
+  readonly wakeDisks?: (() => Promise<void> | undefined) | undefined;
 }
 
 /** Times in milliseconds. */
@@ -140,6 +142,8 @@ export class StateComparer {
 
   async #start(path: string): Promise<void> {
     const { cluster, logTimeMs, write, newId, logger } = this.#options;
+    const waking = this.#options.wakeDisks?.();
+    if (waking !== undefined) await waking;
     const request = { id: newId(), path, startedMs: logTimeMs() };
     try {
       await write(comparisonStart(cluster(), request));
