@@ -57,6 +57,8 @@ export interface S3AppOptions {
   readonly learnDialect?: () => Promise<void> | undefined;
   /** Rejects if the store must not serve such a request now. Returns undefined if it may at once. */
   readonly admit?: (kind: 'read' | 'write') => Promise<void> | undefined;
+  /** Resolves when sleeping disks have woken. Returns undefined if they are awake. Probes don't call it. */
+  readonly wakeDisks?: () => Promise<void> | undefined;
   /** Region that requests must be signed for. */
   readonly region: string;
   /** Whether signatures and new buckets may name another region. Default: false. */
@@ -201,6 +203,8 @@ export function createS3App(options: S3AppOptions): S3App {
     const listen = findWatch?.(exchange, c.env);
     const answered = listen === undefined ? await answerForMinio(c) : undefined;
     if (answered !== undefined) return answered;
+    const waking = options.wakeDisks?.();
+    if (waking !== undefined) await waking;
     // IAM and STS refuse in their own format, and the start's check of a declaration has no client.
     if (exchange.isQueryCall !== true && c.env.incoming !== undefined) {
       const admitting = options.admit?.(readingMethods.has(exchange.method) ? 'read' : 'write');

@@ -26,6 +26,7 @@ import { Settings } from './config/settings.ts';
 import { oneThread, threadPlan } from './config/threads.ts';
 import { requireUsedTables } from './config/used_tables.ts';
 import { hostNotes } from './disks/host_notes.ts';
+import { diskSleepOf, keepSleep } from './disks/keep_sleep.ts';
 import { adviceAtStart } from './disks/metadata_advice.ts';
 import { endWhenCovered } from './disks/mounts/covered_folders.ts';
 import { awaitConfigMount, awaitStoreMounts, awaitUnmarkedMounts } from './disks/mounts/store_mounts.ts';
@@ -81,6 +82,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
   const { configText, config, roles, moves } = await loadOnDisks(flags, options);
   if (options.allowsExampleKeys !== true) refuseExampleKeys(config, roles);
   requireMovedMetadata(config, roles);
+  const diskSleep = diskSleepOf(config, roles);
   const disks = await OwnDisks.check(config, roles);
   const unused = requireUsedTables(config, roles);
   const machine = thisMachine();
@@ -123,6 +125,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
   disks.beforeReopening = () => ballast.drop(disks.directories.map(({ path }) => path));
   // A signal to reload must not end the process while it starts or stops.
   const stopReload = watchReload(reloads);
+  let endSleep: (() => Promise<void>) | undefined;
   try {
     const starting = (async () => {
       await outwaitOwners(ownedFolders(config, disks));
@@ -148,6 +151,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
         shutdown,
         clock: Date.now,
         admission,
+        diskSleep,
         ownServers: ownServers(roles.dbs.map(({ host, raft_port: port }) => ({ host, port }))),
         rowChanges: new RowChanges(),
         sharedThread: new SharedThread({ admission }),
@@ -174,6 +178,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
       await disks.untilReadable(context, () =>
         logger.warn({}, "not ready yet: reads need disks that are still opening; see 's3d admin health'"),
       );
+      endSleep = keepSleep(context, { disks, isAlone: store?.isOneHost });
       return addresses;
     })();
     // The start may wait for other processes for minutes, or for a disk. A signal or the failure of a part ends this wait.
@@ -192,6 +197,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
     if (end instanceof UsageError || (started === undefined && end instanceof Error)) throw end;
     if (end instanceof Error) logger.error({ err: end }, 'stopping: a part failed');
     else logger.info({ signal: end }, 'stopping');
+    await endSleep?.();
     const clean = await shutdown.close(closeMs);
     return end instanceof Error || !clean ? exitCodes.failure : exitCodes.ok;
   } catch (error) {

@@ -520,6 +520,12 @@ const healthDetails = named('Health', {
     .optional()
     .describe("Whether the disks have a sealed copy of the config and the store's secret."),
   ...diskFailures,
+  sleeping_disks: z
+    .array(named('SleepingDisk', { name: text, path: text, checked_at: time }))
+    .optional()
+    .describe(
+      'Only while the disks sleep: when each last took a synced write. A later failure shows when they wake.',
+    ),
   archives: z.array(metadataArchive).optional(),
   suggestions: z
     .array(suggestion)

@@ -31,6 +31,8 @@ export interface ClusterView {
   disks(): Promise<readonly DiskView[]>;
   /** Directories that hold data, as far as they are known. */
   directories?(): Promise<readonly DirectoryView[]>;
+  /** While the disks sleep, the time of the last synced write to each, in milliseconds since 1970. */
+  checkedBeforeSleepMs?(): number | undefined;
   /** Directories of all hosts that are out of service while their processes run; undefined if unknown. Only in a cluster. */
   failedDisks?(): Promise<readonly FailedDiskView[] | undefined>;
   /** Problems that don't stop requests but need the operator, one line each. */

@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/text/error_causes.ts';
 import { sleep } from '../../base/time/clock.ts';
+import { isoTime } from '../../base/time/iso_time.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import type { FindingList, Health, NodeList } from './api.ts';
 import { archiveLine } from './archive_lines.ts';
@@ -92,6 +93,7 @@ async function examineOnce(
   // Clients before 0.9.0 ignore `unknown`, and would say that nothing is wrong.
   const warnings = isFailing ? [] : [...known(problems), ...changes, ...unknown];
   const sizes = new Map(directories.map((one) => [diskNameOf(one), one.sizeBytes]));
+  const checkedAt = isoTime(view.checkedBeforeSleepMs?.());
   const found: Health = {
     status: isReady ? 'ok' : 'unavailable',
     obstacles: isReady ? undefined : (obstacles ?? []),
@@ -104,6 +106,7 @@ async function examineOnce(
     nodes: nodes.map(describeNode),
     repair: repair === undefined ? null : describeRepair(repair),
     failed_disks: view.failedDisks && failed.map(describeFailedDisk),
+    sleeping_disks: checkedAt === undefined ? undefined : describeSleep(directories, checkedAt),
     protection: view.protection && (protection === undefined ? null : describeProtection(protection)),
     notes: policies.length === 0 ? notes : [...(notes ?? []), ...policies],
     archives,
@@ -162,6 +165,13 @@ async function patientWarnings(view: ClusterView): Promise<readonly Problem[]> {
 
 function known(problems: readonly Problem[]): string[] {
   return problems.filter((problem) => typeof problem === 'string');
+}
+
+/** s3d never checks the directories that buckets serve by a write. */
+function describeSleep(directories: readonly DirectoryView[], checkedAt: string): Health['sleeping_disks'] {
+  return directories
+    .filter(({ role }) => role !== 'bucket')
+    .map((one) => ({ name: diskNameOf(one), path: one.path, checked_at: checkedAt }));
 }
 
 function describeLags(databases: readonly DatabaseView[]): Health['replication'] {

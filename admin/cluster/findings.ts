@@ -63,6 +63,7 @@ export function findingsOf(health: Health): Finding[] {
       .map((problem): Finding => ({ severity: 'warning', problem, commands: [] })),
     ...unreadFindings(health),
     ...uncheckedFindings(health),
+    ...sleepFindings(health),
     ...(health.notes ?? []).map((problem): Finding => ({ severity: 'note', problem, commands: [] })),
     ...(health.suggestions ?? []).map((one): Finding => ({ severity: 'note', ...one, commands: [] })),
   ];
@@ -91,6 +92,15 @@ function withoutParityFindings({ protection }: Health): Finding[] {
   const problem = 'objects from the time when the store had one disk may still have no parity';
   const remedy = 'take no disk out until they are recoded';
   return [{ severity: 'warning', problem, remedy, commands: ['admin code status'] }];
+}
+
+function sleepFindings({ sleeping_disks: disks = [] }: Health): Finding[] {
+  return [...Map.groupBy(disks, (disk) => disk.checked_at)].map(([time, checked]) => ({
+    severity: 'note',
+    problem: `the disks of ${checked.map(({ name }) => `'${name}'`).join(', ')} sleep, and were last checked at ${time}`,
+    remedy: 'they are still mounted, but whether they work shows only when the next request wakes them',
+    commands: [],
+  }));
 }
 
 /** Returns a finding about something that could not be checked. It is a warning, so that all readers take it for not ok. */

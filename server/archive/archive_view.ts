@@ -38,6 +38,8 @@ export function viewArchives(sources: {
   readonly state: GlobalState;
   readonly settings: Pick<Settings, 'current' | 'onChange'>;
   readonly clock: () => number;
+  /** Returns since when the archiver doesn't report because the disks sleep; undefined if it does. */
+  readonly pausedMs?: () => number | undefined;
 }): ArchiveView {
   const { state, settings, clock } = sources;
   if (usesPostgres(settings.current)) return postgresView;
@@ -47,6 +49,7 @@ export function viewArchives(sources: {
   follow(settings.current);
   settings.onChange(follow);
   const read = async (): Promise<{ archives: MetadataArchive[]; warnings: string[] }> => {
+    const pausedMs = sources.pausedMs?.();
     const [report, external] = await Promise.all([
       diskArchiveRow.read(state),
       externalArchiveRow.read(state),
@@ -54,7 +57,8 @@ export function viewArchives(sources: {
     const archives: MetadataArchive[] = [];
     const warnings: string[] = [];
     if (report !== undefined || onSinceMs !== undefined) {
-      const archive = describeReport(report ?? { ...unreported, atMs: onSinceMs ?? 0 }, clock());
+      const last = report ?? { ...unreported, atMs: onSinceMs ?? 0 };
+      const archive = describeReport(last, pausedMs === undefined ? clock() : Math.max(pausedMs, last.atMs));
       archives.push(archive);
       // Anybody may read warnings, and the reason may name hosts.
       const line = archiveLine({ ...archive, reason: undefined });

@@ -288,7 +288,12 @@ export async function startDistributed(
   };
   const cluster = distributedView(sources);
   const suggesters: (() => Promise<readonly Suggestion[]>)[] = [];
-  const archives = viewArchives({ state, settings: context.settings, clock });
+  const archives = viewArchives({
+    state,
+    settings: context.settings,
+    clock,
+    pausedMs: () => context.diskSleep?.reportsPausedMs,
+  });
   suggesters.push(archives.suggestions);
   const recoveryFiles = new RecoveryFileKeeper(context, { state, disks, configText: process.configText });
   await recoveryFiles.start(shutdown);
@@ -406,5 +411,7 @@ export async function startDistributed(
   });
   await line.untilTried();
   const tolerance = await startTolerance(sources, await view.failedDisks());
-  return { url, lines: [...lines, tolerance], store: { state, database } };
+  const isOneHost = (): boolean =>
+    nodes.members.every(({ host }) => context.roles.nodes.some((node) => node.host === host));
+  return { url, lines: [...lines, tolerance], store: { state, database, isOneHost } };
 }

@@ -57,6 +57,7 @@ export async function startFilesystem(
       ...backendOptions(context),
       ...given({ disk: watchDisks(context) }),
       hasUsers: true,
+      sleep: context.diskSleep,
       archiveWindowMs: config.archive.window,
       recoverCommand: recoverCommand(config),
       onState: async (state) => {

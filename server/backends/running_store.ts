@@ -5,4 +5,6 @@ import type { ConnectedDatabase } from '../database/databases.ts';
 export interface RunningStore {
   readonly state: GlobalState;
   readonly database: ConnectedDatabase;
+  /** Returns whether all shard nodes are on this host. */
+  readonly isOneHost: () => boolean;
 }

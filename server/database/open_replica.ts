@@ -88,6 +88,7 @@ export async function openReplica(
     transport: { driver, clusterId: identity.clusterId, secret: identity.secret, tracer: context.tracer },
     logger,
     admission: context.admission,
+    wakeDisks: () => context.diskSleep?.wake(),
     rowChanges: context.rowChanges,
     onFatal: fatal,
     canFailAlone: !context.isEssential,

@@ -70,7 +70,10 @@ export class OwnDisks {
   /** Differs for each start of a process. */
   readonly startId: string = randomUUID();
   #directories: readonly DataDirectory[];
-  readonly #supervisors = new Map<DataDirectory, Pick<Supervisor<unknown>, 'problem' | 'error' | 'close'>>();
+  readonly #supervisors = new Map<
+    DataDirectory,
+    Pick<Supervisor<unknown>, 'problem' | 'error' | 'check' | 'close'>
+  >();
   readonly #running = new Map<DataDirectory['role'], RunningRole>();
   /** The last change of the layout. They run one after another. */
   #changing: Promise<unknown> = Promise.resolve();
@@ -123,6 +126,11 @@ export class OwnDisks {
     return this.#directories;
   }
 
+  /** Writes to all disks at once. Resolves with whether each has passed; one that hasn't goes out of service. */
+  async check(): Promise<boolean> {
+    return !(await Promise.all([...this.#supervisors.values()].map((one) => one.check()))).includes(false);
+  }
+
   /** Registers a function that is called when `failed` or the disks file has changed. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
@@ -156,6 +164,7 @@ export class OwnDisks {
         directory,
         isEssential,
         isLate,
+        isAsleep: () => context.diskSleep?.isAsleep === true,
         open: async (session) => {
           if (supervisor.error !== undefined) await this.beforeReopening();
           return open(diskContext(context, { session, isEssential: isEssential() }), member);

@@ -63,7 +63,8 @@ async function openFirst([path, ...others]: readonly string[]): Promise<FileHand
   }
 }
 
-async function touch(file: FileHandle): Promise<void> {
+/** Gives a file or folder a new time, and syncs it. */
+export async function touch(file: FileHandle): Promise<void> {
   try {
     const now = new Date();
     await file.utimes(now, now);

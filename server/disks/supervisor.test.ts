@@ -17,7 +17,7 @@ function rig(options: { requiresMark?: boolean; isEssential?: boolean; found?: P
   const clock = new ManualClock();
   const sessions: Session[] = [];
   const closed = vi.fn(async () => undefined);
-  const disk = { serving: 0 };
+  const disk = { serving: 0, isAsleep: false };
   const probe = vi.fn(async (): Promise<Probed> => found);
   const open = vi.fn(async (session: Session) => {
     sessions.push(session);
@@ -27,6 +27,7 @@ function rig(options: { requiresMark?: boolean; isEssential?: boolean; found?: P
   const supervisor = new Supervisor({
     directory: { role: 'node', id: 3, host: 'a', path: '/mnt/d', requiresMark },
     isEssential: () => isEssential,
+    isAsleep: () => disk.isAsleep,
     open,
     enter: () => {
       disk.serving++;
@@ -89,6 +90,32 @@ test('a disk that hangs gets no second probe, and is used again when it answers'
   hung.resolve({ volume: 'a' });
   await pass(3);
   expect([supervisor.problem, disk.serving]).toEqual([undefined, 1]);
+});
+
+test('a disk that sleeps is written to only by a check, and is still missed when it is unmounted', async () => {
+  const { supervisor, pass, probe, disk } = rig();
+  await supervisor.start();
+  disk.isAsleep = true;
+  probe.mockClear();
+  await pass(60);
+  expect(probe).not.toHaveBeenCalledWith(expect.anything(), { write: true });
+  expect(await supervisor.check()).toBe(true);
+  expect(probe).toHaveBeenLastCalledWith(expect.anything(), { write: true });
+  probe.mockResolvedValue(noMark);
+  await pass(2);
+  expect([supervisor.problem, await supervisor.check()]).toEqual([noMark, false]);
+});
+
+test('a disk that sleeps has 45 s to answer a check', async () => {
+  const { supervisor, pass, probe, disk } = rig();
+  await supervisor.start();
+  disk.isAsleep = true;
+  probe.mockReturnValue(new Promise(() => undefined));
+  const checked = supervisor.check();
+  await pass(44);
+  expect(disk.serving).toBe(1);
+  await pass(2);
+  expect([await checked, supervisor.problem?.reason]).toEqual([false, 'it has not answered for 45 s']);
 });
 
 test('a disk that hangs while it is opened lets the start go on', async () => {

@@ -29,6 +29,8 @@ export interface SupervisorOptions<Part> {
   readonly open: (session: Session) => Promise<Part>;
   /** Whether the process is of no use without this directory. A failure then ends it, and a hang is waited out. */
   readonly isEssential: () => boolean;
+  /** Whether the disk may have spun down. Default: never. */
+  readonly isAsleep?: () => boolean;
   /** Whether the process serves already. A first opening that fails, such as for a port in use, is then tried again. */
   readonly isLate?: boolean;
   /** Called with the part when it enters service. Returns the function that is called when it leaves. */
@@ -72,6 +74,7 @@ export class Supervisor<Part> {
     this.#watch = new DiskWatch({
       probe: (how) => probeOnce(directory, how),
       isPatient: isEssential,
+      isAsleep: options.isAsleep ?? (() => false),
       clock,
       hangClock: options.clock ?? patientClock,
       logger,
@@ -98,6 +101,11 @@ export class Supervisor<Part> {
       this.#started.resolve(undefined);
     });
     return this.#started.promise;
+  }
+
+  /** Writes to the disk now. Resolves with whether the directory stays in service. */
+  async check(): Promise<boolean> {
+    return this.#problem === undefined && this.#end !== undefined && this.#watch.check();
   }
 
   /** Closes the directory. Doesn't wait for a probe or an opening, or for a disk that has failed: they may hang. */

@@ -91,6 +91,7 @@ export async function startGateway(
       (await Promise.all([ofStore.writeObstacles(), ofFeatures('obstacles')])).flat(),
     diversions: () => ofFeatures('diversions'),
     dialect: () => storedDialect.name,
+    checkedBeforeSleepMs: () => context.diskSleep?.checkedMs,
     policies: idlePolicyLines(policySurvey),
     suggestions: async () =>
       (
@@ -179,7 +180,11 @@ export async function startGateway(
     ...features.admin,
     view,
     control,
-    outdated: (kind: 'read' | 'write') => gate?.refusal(kind),
+    // All routes ask this, except those that only show the state of the store.
+    outdated: async (kind: 'read' | 'write') => {
+      await context.diskSleep?.wake();
+      return gate?.refusal(kind);
+    },
     join,
     locks,
     recoveryKey: served.recoveryKey,

@@ -83,6 +83,7 @@ export function openS3App(
       const admitting = gateway.gate?.admit(kind);
       return admitting && translateErrors(context, () => admitting);
     },
+    wakeDisks: () => context.diskSleep?.wake(),
     region: config.region,
     anyRegion: config.any_region,
     corsOrigins: config.minio.cors_origins,

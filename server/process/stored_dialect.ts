@@ -14,7 +14,7 @@ import { hasMinioDisks } from '../config/minio_disks.ts';
 const pollMs = 0.8 * dialectFreshMs;
 const readMs = 2000;
 
-type Context = Pick<ProcessContext, 'settings' | 'logger' | 'shutdown' | 'fatal'> & {
+type Context = Pick<ProcessContext, 'settings' | 'logger' | 'shutdown' | 'fatal' | 'diskSleep'> & {
   readonly flags: Pick<ProcessContext['flags'], 'dialect'>;
 };
 
@@ -108,7 +108,7 @@ export class StoredDialect {
       return read;
     };
     const isGuarded = (table: string): boolean => table === 'buckets' || table === 'users';
-    return new DistributedState({
+    const guarded: Database = {
       get: (table, key, options) => {
         const reading = database.get(table, key, options);
         return isGuarded(table) ? checked(reading, { hasRows: Boolean, options }) : reading;
@@ -123,6 +123,7 @@ export class StoredDialect {
         this.known(options)?.then(() => database.batch(batch, options)) ?? database.batch(batch, options),
       timeMs: () => database.timeMs(),
       close: () => database.close(),
-    });
+    };
+    return new DistributedState(guarded, this.#context.diskSleep);
   }
 }

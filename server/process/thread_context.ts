@@ -8,6 +8,7 @@ import type { Config } from '../config/config.ts';
 import type { Settings } from '../config/settings.ts';
 import type { Flags } from '../config/flags.ts';
 import type { ClusterIdentity } from '../certificates/cluster_identity.ts';
+import type { DiskSleep } from './disk_sleep.ts';
 import type { ProcessDiagnostics } from './diagnostics/process_diagnostics.ts';
 import type { Meters } from '../metrics/meters.ts';
 import type { Shutdown } from './shutdown.ts';
@@ -43,6 +44,8 @@ export interface ThreadContext {
   readonly meters?: Meters;
   /** Shared by the background jobs of all threads. Absent if s3d runs for a single command. */
   readonly admission?: Admission | undefined;
+  /** Absent unless `[disks] sleep_after` is set. */
+  readonly diskSleep?: DiskSleep | undefined;
   /** Replicas that the threads of this process reach without the network. */
   readonly ownServers?: OwnServers | undefined;
   /** Counts the writes of this process's replicas, for the caches of rows in all threads. */

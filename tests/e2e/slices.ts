@@ -65,6 +65,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
   dialect: ['dialect/'],
   disks: [
     'disk_changes',
+    'disk_sleep',
     'full_disks',
     'growth',
     'late_mounts',

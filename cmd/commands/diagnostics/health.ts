@@ -47,7 +47,8 @@ export async function health(call: Call): Promise<number> {
   const archives = worst?.archives;
   const disks = worst?.disks_may_fail;
   const json = { healthy, verdict, summary, gateways: names, findings, protection, archives };
-  call.output.result({ ...json, disks_may_fail: disks, dialect: worst?.dialect }, [
+  const more = { disks_may_fail: disks, sleeping_disks: worst?.sleeping_disks, dialect: worst?.dialect };
+  call.output.result({ ...json, ...more }, [
     // The filesystem backend has no disks to count.
     ...(summary === undefined || worst?.nodes?.length === 0 ? [] : [summary]),
     ...(disks === undefined ? [] : [disks.text]),

@@ -59,6 +59,8 @@ export function readSettings(line: Line, stored: Readonly<Record<string, string>
   const ofEnvironment = Variables.withoutFile(line.env);
   const extraFile = variables.get('EXTRA_CONFIG');
   const ofExtraFile = readExtraConfig(extraFile);
+  const sleepAfter = variables.get('SLEEP_AFTER');
+  const ofSleep = sleepAfter && { disks: { sleep_after: sleepAfter.value } };
   const certificates = readCertificates(certsDir, { variables, notices, home: line.env['HOME'] });
   const settings = {
     volumes: readVolumes(line.args, { variables, notices }),
@@ -81,7 +83,7 @@ export function readSettings(line: Line, stored: Readonly<Record<string, string>
       lostSettings: variables.isOn('ACCEPT_LOST_SETTINGS'),
       missingDisks: variables.isOn('ACCEPT_MISSING_DISKS'),
     },
-    extra: withServices(withUploadExpiry(ofExtraFile, variables), {
+    extra: withServices(withUploadExpiry({ ...ofExtraFile, ...ofSleep }, variables), {
       variables,
       notices,
       authorities: certificates.authorities,

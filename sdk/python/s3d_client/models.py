@@ -647,6 +647,8 @@ Health = TypedDict("Health", {
     "recovery_files": NotRequired[Literal["none", "incomplete", "complete", "unknown"]],
     # Further disks that may fail at once. Absent unless it is known.
     "disks_may_fail": NotRequired["DisksMayFail"],
+    # Only while the disks sleep: when each last took a synced write. A later failure shows when they wake.
+    "sleeping_disks": NotRequired["list[SleepingDisk]"],
     "archives": NotRequired["list[MetadataArchive]"],
     # What would make the store safer. They never change the verdict.
     "suggestions": NotRequired["list[Suggestion]"],
@@ -1720,6 +1722,12 @@ SiteState = TypedDict("SiteState", {
 
 SiteStatus = TypedDict("SiteStatus", {
     "pair": "SitePair | None",
+})
+
+SleepingDisk = TypedDict("SleepingDisk", {
+    "name": str,
+    "path": str,
+    "checked_at": str,
 })
 
 StorageClass = TypedDict("StorageClass", {

@@ -661,6 +661,8 @@ export interface Health {
   recovery_files?: 'none' | 'incomplete' | 'complete' | 'unknown' | undefined;
   /** Further disks that may fail at once. Absent unless it is known. */
   disks_may_fail?: DisksMayFail | undefined;
+  /** Only while the disks sleep: when each last took a synced write. A later failure shows when they wake. */
+  sleeping_disks?: SleepingDisk[] | undefined;
   archives?: MetadataArchive[] | undefined;
   /** What would make the store safer. They never change the verdict. */
   suggestions?: Suggestion[] | undefined;
@@ -1747,6 +1749,12 @@ export interface SiteState {
 
 export interface SiteStatus {
   pair: SitePair | null;
+}
+
+export interface SleepingDisk {
+  name: string;
+  path: string;
+  checked_at: string;
 }
 
 export interface StorageClass {

@@ -47,6 +47,8 @@ export interface ThreadStart {
   readonly roles: Roles;
   /** State of the process's `Admission`. */
   readonly admission: Int32Array | undefined;
+  /** State of the process's `DiskSleep`. */
+  readonly diskSleep: Int32Array | undefined;
   /** Memory of the process's `RowChanges`. */
   readonly rowChanges: SharedArrayBuffer | undefined;
   readonly ownServers: OwnServers | undefined;

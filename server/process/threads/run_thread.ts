@@ -5,6 +5,7 @@ import type { ErrorKinds } from '../../../base/threads/errors.ts';
 import { RowChanges } from '../../../s3db/tables/row_changes.ts';
 import { identityWith } from '../../certificates/cluster_identity.ts';
 import { Settings } from '../../config/settings.ts';
+import { DiskSleep } from '../disk_sleep.ts';
 import { threadMeters, type Meters } from '../../metrics/meters.ts';
 import type { ProcessContext } from '../context.ts';
 import { LogHistory } from '../diagnostics/log_history.ts';
@@ -35,7 +36,7 @@ interface Role<Main extends Functions<Main>> {
 /** Opens the log, the metrics and the settings of a thread beside the main one, and obeys the main thread. */
 export async function runThread<Main extends Functions<Main> = object>(role: Role<Main>): Promise<void> {
   const { name, config, flags, memory, roles, shared, port, diagnosticsPort } = workerData as ThreadStart;
-  const { admission, ownServers, rowChanges, cluster } = workerData as ThreadStart;
+  const { admission, diskSleep, ownServers, rowChanges, cluster } = workerData as ThreadStart;
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: true, history: log, configFile: config.file });
   const shutdown = new Shutdown(logger);
@@ -64,6 +65,7 @@ export async function runThread<Main extends Functions<Main> = object>(role: Rol
     ownServers,
     rowChanges: rowChanges && new RowChanges(rowChanges),
     admission: admission && new Admission({ shared: admission }),
+    diskSleep: diskSleep && new DiskSleep(diskSleep),
   };
   const offer: ThreadOffer = {
     ping: () => undefined,

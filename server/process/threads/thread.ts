@@ -58,6 +58,7 @@ export class Thread<Offer extends Functions<Offer>> {
         rowChanges: context.rowChanges?.memory,
         ownServers: context.ownServers,
         admission: context.admission?.shared,
+        diskSleep: context.diskSleep?.shared,
         cluster: { clusterId: context.identity.clusterId, secret: new Uint8Array(context.identity.secret) },
         shared,
         port,
