@@ -16,6 +16,7 @@ import type { ProcessContext } from '../process/context.ts';
 import { systemClock } from '../../base/time/clock.ts';
 import { isIndexLost } from '../../shards/store/level_index.ts';
 import { reindexReporter } from './reindex_progress.ts';
+import { spinUpMs } from '../disks/disk_watch.ts';
 import { DiskFailedError, ReopeningNeededError } from '../disks/disk_errors.ts';
 import type { DiskContext } from '../disks/own_disks.ts';
 import { volumeOf } from '../disks/probe.ts';
@@ -142,7 +143,11 @@ async function openStore(context: DiskContext, node: NodeConfig): Promise<ShardS
   const hasOwnDisk = node.require_mark === true;
   const store = await openStampedStore(node.path, stamp, {
     ...(roles.isWholeStore && !hasOwnDisk ? { maxUnwrittenBytes: sharedUnwrittenBytes } : {}),
-    log: { seeks: await seeksAt(node.path) },
+    log: {
+      seeks: await seeksAt(node.path),
+      // Compaction can begin on a disk that has spun down. The probes still notice a hang of one that is awake.
+      ...(context.diskSleep && !context.isEssential && { stallTimeoutMs: spinUpMs }),
+    },
     ...given({ runMemoryBytes: context.memory?.runBytesPerDisk }),
     fileSystem: observedFileSystem(fileSystem, disk),
     ...given({ thread: context.sharedThread }),
