@@ -178,7 +178,11 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
       await disks.untilReadable(context, () =>
         logger.warn({}, "not ready yet: reads need disks that are still opening; see 's3d admin health'"),
       );
-      endSleep = keepSleep(context, { disks, isAlone: store?.isOneHost });
+      endSleep = keepSleep(context, {
+        disks,
+        owned: () => ownedFolders(config, disks),
+        isAlone: store?.isOneHost,
+      });
       return addresses;
     })();
     // The start may wait for other processes for minutes, or for a disk. A signal or the failure of a part ends this wait.

@@ -1,5 +1,7 @@
 import { open } from 'node:fs/promises';
+import { join } from 'node:path';
 import { withTimeout } from '../../base/async/waiting.ts';
+import { readOwnerOf } from '../../base/level/owner_file.ts';
 import { patientClock, patientForegroundClock } from '../../base/time/patient_clock.ts';
 import type { Config } from '../config/config.ts';
 import { hasSeeds, isFirstHost } from '../config/discovery.ts';
@@ -37,6 +39,7 @@ export function diskSleepOf(config: Config, roles: Roles): DiskSleep | undefined
 /**
  * Lets the disks sleep after a quiet time, and wakes all of them at once for the next work. Each disk must take a synced
  * write at both moments. A store that lacks a disk stays awake, because it has to look for that disk and to repair.
+ * @param owned returns the folders that this process owns
  * @param isAlone returns false once another host has joined
  * @returns the function that wakes the disks for good. The steps of a stop have deadlines that are too short for that.
  */
@@ -44,8 +47,13 @@ export function keepSleep(
   { config, diskSleep: sleep, admission, logger, clock, fatal }: ProcessContext,
   {
     disks,
+    owned,
     isAlone = () => true,
-  }: { readonly disks: OwnDisks; readonly isAlone?: (() => boolean) | undefined },
+  }: {
+    readonly disks: OwnDisks;
+    readonly owned: () => readonly string[];
+    readonly isAlone?: (() => boolean) | undefined;
+  },
 ): () => Promise<void> {
   const quietMs = config.disks.sleep_after;
   if (sleep === undefined || quietMs === undefined) return async () => undefined;
@@ -69,12 +77,21 @@ export function keepSleep(
     const limit = { ms: spinUpMs + 2 * tickMs, clock: patientForegroundClock, late: () => [false] };
     return !(await withTimeout(all, limit)).includes(false);
   };
+  // Owners poll their file through one descriptor. Linux doesn't count that as a use of the page, so it would drop the
+  // page sooner or later, and the next poll would wake the disk.
+  const keepCached = (): void => {
+    for (const path of [...owned(), join(config.base_path, 'lock')])
+      calls
+        .run(path, () => readOwnerOf(path))
+        .catch((err: unknown) => logger.debug({ path, err }, 'could not read the owner of a folder'));
+  };
   const stop = new AbortController();
   const isNeeded = (): boolean =>
     sleep.takeUsed() || stop.signal.aborted || disks.failed.length > 0 || !isAlone();
   const run = async (): Promise<void> => {
     for (let usedMs = performance.now(); sleep.isAsleep || !stop.signal.aborted;) {
       await sleep.pause(tickMs);
+      if (sleep.isAsleep) keepCached();
       const beganMs = performance.now();
       if (isNeeded() || sleep.isWaking) {
         if (sleep.isAsleep) {
