@@ -229,7 +229,7 @@ clean: ## everything that was made, but not data/
 .PHONY: bench bench-content bench-policy bench-replication bench-events bench-strangers bench-storage bench-faults bench-background
 .PHONY: bench-garbage bench-million bench-recover bench-scale bench-migrate bench-idle bench-soak bench-cgroups bench-memory
 .PHONY: bench-s3db bench-peers bench-starts bench-threads bench-archive bench-replicas bench-sources bench-keys bench-binary
-.PHONY: bench-tenants bench-vault bench-growth
+.PHONY: bench-tenants bench-vault bench-growth bench-hard-disks
 
 bench: $(WASM) ## throughput, latency and memory, beside this machine's limits; BESIDE=../other-checkout MINUTES=10: beside that one
 ifdef BESIDE
@@ -315,6 +315,10 @@ ROUND_OPTIONS = --seconds $(SECONDS) $(addprefix --rounds ,$(ROUNDS)) $(addprefi
 bench-peers: $(WASM) ## s3d beside MinIO, each ratio with its target: MINIO=/path/to/minio or BESIDE=../other-checkout, MODE=filesystem,one,http3 LOADS=put4m,get16k ROUNDS=3 SECONDS=2 FLOOR=1
 	$(if $(BESIDE),$(PREPARE_BESIDE))
 	node tests/bench/peers.ts $(ROUND_OPTIONS) $(addprefix --mode ,$(MODE)) $(addprefix --other ,$(BESIDE)) $(addprefix --gateways ,$(GATEWAYS)) $(if $(FLOOR),--floor)
+
+bench-hard-disks: $(WASM) ## on modelled hard disks, beside MinIO or BESIDE=../other-checkout: DISKS=4 or 12, ONLY=all adds scenarios (needs root)
+	$(if $(BESIDE),$(PREPARE_BESIDE))
+	node tests/bench/hard_disks.ts $(addprefix --disks ,$(DISKS)) $(addprefix --only ,$(ONLY)) $(addprefix --other ,$(BESIDE))
 
 bench-starts: $(WASM) ## idle memory with 64 cores (target: 400 MiB), and a start with 15% of a core; needs root
 	node tests/bench/starts.ts
