@@ -4,7 +4,9 @@
  * request or a wrong byte makes the exit code 1; a missed target doesn't. The logs stay in `artifacts/bench-hard-disks`.
  *
  *   --disks N          number of disks (default 4); 4 and 12 have targets
- *   --only LIST        scenarios, or `all` (default `cells`, which compares s3d with a peer)
+ *   --only LIST        scenarios, or `all`. The default is `cells`, which compares s3d with a peer. The others measure s3d
+ *                      alone: rebuild-large, rebuild-small
+ *   --objects N        number of objects in those others, instead of their own
  *   --sizes LIST       cells to run: large, medium, small (default all)
  *   --checkout DIR     measures that checkout instead of this one
  *   --other DIR        takes that checkout as the peer instead of MinIO, which $MINIO names or the PATH has
@@ -19,6 +21,7 @@ import { parseArgs } from 'node:util';
 import { canMountDisks } from '../harness/disks.ts';
 import { binary } from '../harness/server_process.ts';
 import { cellGroups, measureCells, printRatios } from './hard_disks/cells.ts';
+import { rebuildLarge, rebuildSmall } from './hard_disks/rebuild.ts';
 import type { StoreOptions } from './hard_disks/store.ts';
 import { minio } from './peers/minio.ts';
 import { chosenKeys } from './peers/options.ts';
@@ -31,6 +34,7 @@ const { values } = parseArgs({
     disks: { type: 'string', default: '4' },
     only: { type: 'string', default: 'cells' },
     sizes: { type: 'string', default: Object.keys(cellGroups).join() },
+    objects: { type: 'string' },
     checkout: { type: 'string' },
     other: { type: 'string' },
     alone: { type: 'boolean', default: false },
@@ -40,7 +44,9 @@ const { values } = parseArgs({
 });
 const scenarios = {
   cells: compareCells,
-} satisfies Record<string, (options: StoreOptions) => Promise<void>>;
+  'rebuild-large': rebuildLarge,
+  'rebuild-small': rebuildSmall,
+} satisfies Record<string, (options: StoreOptions, objects?: number) => Promise<void>>;
 const chosen = chosenKeys(values.only === 'all' ? Object.keys(scenarios).join() : values.only, scenarios);
 const sizes = chosenKeys(values.sizes, cellGroups);
 const disks = {
@@ -48,6 +54,7 @@ const disks = {
   isRotational: values.rotational,
   readAheadKiB: integer('read-ahead', 0),
 };
+const objects = values.objects === undefined ? undefined : integer('objects', 1);
 const program = values.checkout === undefined ? binary : programOf(values.checkout);
 const other = values.other === undefined ? undefined : programOf(values.other);
 
@@ -66,7 +73,7 @@ print(
 );
 for (const name of chosen) {
   print(`\n${name}`);
-  await scenarios[name]({ name: 's3d', program, disks, logFile: join(logs, `${name}.log`) });
+  await scenarios[name]({ name: 's3d', program, disks, logFile: join(logs, `${name}.log`) }, objects);
 }
 
 async function compareCells(options: StoreOptions): Promise<void> {
@@ -96,7 +103,7 @@ function enterNamespaces(): void {
   );
 }
 
-function integer(flag: 'disks' | 'read-ahead', least: number): number {
+function integer(flag: 'disks' | 'objects' | 'read-ahead', least: number): number {
   const value = Number(values[flag]);
   if (Number.isInteger(value) && value >= least) return value;
   throw new RangeError(`--${flag}: an integer of at least ${least} expected, got '${values[flag]}'`);
