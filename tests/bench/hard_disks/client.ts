@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
+import { Agent, request, type IncomingMessage } from 'node:http';
+import { text } from 'node:stream/consumers';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
-import { S3Caller, type S3Answer } from '../../harness/s3_caller.ts';
+import { signedHeaders } from '../../../s3/client/signing.ts';
 import { testKeys, testRegion } from '../../harness/test_config.ts';
 
 export const kib = 1024;
@@ -19,22 +21,29 @@ export interface Series {
   readonly sizeBytes: number;
 }
 
-type Call = Parameters<S3Caller['call']>[0];
+interface Call {
+  readonly method: 'GET' | 'HEAD' | 'PUT' | 'DELETE';
+  /** Path with query. */
+  readonly path: string;
+  readonly body?: Buffer;
+}
+
+/** Reads a successful answer to its end, and returns whether it is the right one. */
+type Check = (answer: IncomingMessage) => Promise<boolean>;
 
 /** Sends requests over plain HTTP, checks their answers, and counts those that fail. It repeats none of them. */
 export class Client implements Disposable {
   /** The reason of each failure so far, such as `GET answered 503 SlowDown`. */
   readonly failures: string[] = [];
-  /** A caller has 32 connections. With two of them, reads never wait for the connections of uploads. */
-  readonly #callers = { reads: connect(), writes: connect() };
+  readonly #agent = new Agent({ keepAlive: true, timeout: timeoutMs });
 
   put(series: Series, i: number): Promise<boolean> {
     return this.send({ method: 'PUT', path: pathOf(series, i), body: bodyOf(series, i) });
   }
 
   get(series: Series, i: number): Promise<boolean> {
-    return this.send({ method: 'GET', path: pathOf(series, i) }, ({ body }) =>
-      body.equals(bodyOf(series, i)),
+    return this.send({ method: 'GET', path: pathOf(series, i) }, (answer) =>
+      hasBytes(answer, bodyOf(series, i)),
     );
   }
 
@@ -48,32 +57,46 @@ export class Client implements Disposable {
   }
 
   /** Returns whether the request succeeds with the right answer. */
-  async send(call: Call, isRight: (answer: S3Answer) => boolean = () => true): Promise<boolean> {
-    const caller = call.method === 'PUT' ? this.#callers.writes : this.#callers.reads;
-    const failure = await caller.call({ ...call, timeoutMs }).then(
-      (answer) => {
-        if (answer.status < 300) return isRight(answer) ? undefined : 'returned wrong bytes';
+  async send(call: Call, isRight: Check = async (answer) => (await text(answer)) === ''): Promise<boolean> {
+    const failure = await this.#request(call)
+      .then(async (answer) => {
+        if ((answer.statusCode ?? NaN) < 300)
+          return (await isRight(answer)) ? undefined : 'got a wrong answer';
         const [, code = '', message = ''] =
-          /<Code>(\w+)<\/Code><Message>([^<]*)/.exec(answer.body.toString()) ?? [];
-        return `answered ${answer.status} ${code}: ${message}`;
-      },
-      (error: unknown) => `failed with ${String(error)}`,
-    );
+          /<Code>(\w+)<\/Code><Message>([^<]*)/.exec(await text(answer)) ?? [];
+        return `answered ${answer.statusCode} ${code}: ${message}`;
+      })
+      .catch((error: unknown) => `failed with ${String(error)}`);
     if (failure !== undefined) this.failures.push(`${call.method} ${failure}`);
     return failure === undefined;
   }
 
   /** Creates the bucket, and returns whether it is there. A store that still starts may refuse, which is no failure. */
   async hasBucket(): Promise<boolean> {
-    const answer = await this.#callers.writes
-      .call({ method: 'PUT', path: `/${bucket}` })
-      .catch(() => undefined);
-    return answer?.status === 200 || answer?.status === 409;
+    const answer = await this.#request({ method: 'PUT', path: `/${bucket}` }).catch(() => undefined);
+    answer?.resume();
+    return answer?.statusCode === 200 || answer?.statusCode === 409;
   }
 
   /** Closes the connections. Later requests open new ones. */
   [Symbol.dispose](): void {
-    for (const caller of Object.values(this.#callers)) caller.close();
+    this.#agent.destroy();
+  }
+
+  #request({ method, path, body }: Call): Promise<IncomingMessage> {
+    const headers = signedHeaders(
+      { method, target: path, headers: { host: `${address.host}:${address.port}` } },
+      { credential: testKeys, region: testRegion, nowMs: Date.now() },
+    );
+    const options = {
+      ...address,
+      method,
+      path,
+      headers,
+      agent: this.#agent,
+      signal: AbortSignal.timeout(timeoutMs),
+    };
+    return new Promise((resolve, reject) => request(options, resolve).on('error', reject).end(body));
   }
 }
 
@@ -82,8 +105,14 @@ export function range(end: number, step = 1): number[] {
   return Array.from({ length: Math.ceil(end / step) }, (_, at) => at * step);
 }
 
-function connect(): S3Caller {
-  return new S3Caller({ ...address, ...testKeys, region: testRegion, ca: undefined });
+/** Compares the body while it arrives. To collect 32 MiB first would take about as long as the disks need for them. */
+async function hasBytes(answer: IncomingMessage, expected: Buffer): Promise<boolean> {
+  let offset = 0;
+  for await (const chunk of answer as AsyncIterable<Buffer>) {
+    if (!chunk.equals(expected.subarray(offset, offset + chunk.length))) return false;
+    offset += chunk.length;
+  }
+  return offset === expected.length;
 }
 
 function pathOf({ name }: Series, i: number): string {
