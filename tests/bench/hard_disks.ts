@@ -5,7 +5,7 @@
  *
  *   --disks N          number of disks (default 4); 4 and 12 have targets
  *   --only LIST        scenarios, or `all`. The default is `cells`, which compares s3d with a peer. The others measure s3d
- *                      alone: rebuild-large, rebuild-small
+ *                      alone: rebuild-large, rebuild-small, beside-rebuild, beside-scrub, beside-compaction, overload
  *   --objects N        number of objects in those others, instead of their own
  *   --sizes LIST       cells to run: large, medium, small (default all)
  *   --checkout DIR     measures that checkout instead of this one
@@ -16,10 +16,12 @@
  */
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp } from 'node:fs/promises';
+import { availableParallelism, loadavg } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { canMountDisks } from '../harness/disks.ts';
 import { binary } from '../harness/server_process.ts';
+import { besideCompaction, besideRebuild, besideScrub, overload } from './hard_disks/busy.ts';
 import { cellGroups, measureCells, printRatios } from './hard_disks/cells.ts';
 import { rebuildLarge, rebuildSmall } from './hard_disks/rebuild.ts';
 import type { StoreOptions } from './hard_disks/store.ts';
@@ -46,6 +48,10 @@ const scenarios = {
   cells: compareCells,
   'rebuild-large': rebuildLarge,
   'rebuild-small': rebuildSmall,
+  'beside-rebuild': besideRebuild,
+  'beside-scrub': besideScrub,
+  'beside-compaction': besideCompaction,
+  overload,
 } satisfies Record<string, (options: StoreOptions, objects?: number) => Promise<void>>;
 const chosen = chosenKeys(values.only === 'all' ? Object.keys(scenarios).join() : values.only, scenarios);
 const sizes = chosenKeys(values.sizes, cellGroups);
@@ -74,6 +80,8 @@ print(
 for (const name of chosen) {
   print(`\n${name}`);
   await scenarios[name]({ name: 's3d', program, disks, logFile: join(logs, `${name}.log`) }, objects);
+  // Rates and latencies mean little if other work has competed for the cores.
+  print(`  load average ${loadavg()[0]?.toFixed(1)} on ${availableParallelism()} cores`);
 }
 
 async function compareCells(options: StoreOptions): Promise<void> {
