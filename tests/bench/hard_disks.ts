@@ -5,7 +5,8 @@
  *
  *   --disks N          number of disks (default 4); 4 and 12 have targets
  *   --only LIST        scenarios, or `all`. The default is `cells`, which compares s3d with a peer. The others measure s3d
- *                      alone: rebuild-large, rebuild-small, beside-rebuild, beside-scrub, beside-compaction, overload
+ *                      alone: rebuild-large, rebuild-small, beside-rebuild, beside-scrub, beside-compaction, overload,
+ *                      metadata
  *   --objects N        number of objects in those others, instead of their own
  *   --sizes LIST       cells to run: large, medium, small (default all)
  *   --checkout DIR     measures that checkout instead of this one
@@ -23,6 +24,7 @@ import { canMountDisks } from '../harness/disks.ts';
 import { binary } from '../harness/server_process.ts';
 import { besideCompaction, besideRebuild, besideScrub, overload } from './hard_disks/busy.ts';
 import { cellGroups, measureCells, printRatios } from './hard_disks/cells.ts';
+import { manyObjects } from './hard_disks/metadata.ts';
 import { rebuildLarge, rebuildSmall } from './hard_disks/rebuild.ts';
 import type { StoreOptions } from './hard_disks/store.ts';
 import { minio } from './peers/minio.ts';
@@ -52,6 +54,7 @@ const scenarios = {
   'beside-scrub': besideScrub,
   'beside-compaction': besideCompaction,
   overload,
+  metadata: manyObjects,
 } satisfies Record<string, (options: StoreOptions, objects?: number) => Promise<void>>;
 const chosen = chosenKeys(values.only === 'all' ? Object.keys(scenarios).join() : values.only, scenarios);
 const sizes = chosenKeys(values.sizes, cellGroups);
