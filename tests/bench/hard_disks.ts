@@ -6,7 +6,7 @@
  *   --disks N          number of disks (default 4); 4 and 12 have targets
  *   --only LIST        scenarios, or `all`. The default is `cells`, which compares s3d with a peer. The others measure s3d
  *                      alone: rebuild-large, rebuild-small, beside-rebuild, beside-scrub, beside-compaction, overload,
- *                      metadata
+ *                      metadata, idle
  *   --objects N        number of objects in those others, instead of their own
  *   --sizes LIST       cells to run: large, medium, small (default all)
  *   --checkout DIR     measures that checkout instead of this one
@@ -24,6 +24,7 @@ import { canMountDisks } from '../harness/disks.ts';
 import { binary } from '../harness/server_process.ts';
 import { besideCompaction, besideRebuild, besideScrub, overload } from './hard_disks/busy.ts';
 import { cellGroups, measureCells, printRatios } from './hard_disks/cells.ts';
+import { idle } from './hard_disks/idle.ts';
 import { manyObjects } from './hard_disks/metadata.ts';
 import { rebuildLarge, rebuildSmall } from './hard_disks/rebuild.ts';
 import type { StoreOptions } from './hard_disks/store.ts';
@@ -55,6 +56,7 @@ const scenarios = {
   'beside-compaction': besideCompaction,
   overload,
   metadata: manyObjects,
+  idle,
 } satisfies Record<string, (options: StoreOptions, objects?: number) => Promise<void>>;
 const chosen = chosenKeys(values.only === 'all' ? Object.keys(scenarios).join() : values.only, scenarios);
 const sizes = chosenKeys(values.sizes, cellGroups);
