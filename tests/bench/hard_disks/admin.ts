@@ -39,7 +39,7 @@ export class Metrics {
   }
 }
 
-/** Runs a command of s3d that must succeed. */
-export async function command(store: Store, ...args: string[]): Promise<void> {
-  await s3dOutput(args, store.launcher);
+/** Runs a command of s3d that must succeed, and returns its output. */
+export function command(store: Store, ...args: string[]): Promise<string> {
+  return s3dOutput(args, store.launcher);
 }

@@ -31,15 +31,17 @@ interface Job {
   readonly prepare?: (store: Store, objects: readonly number[]) => Promise<number[]>;
   /** Starts the job, and returns a function that tells whether the measurement can end. */
   readonly start: (store: Store) => Promise<(metrics: Metrics) => boolean>;
-  /** Beginning of the metrics that count its work, and their unit. */
-  readonly work: { readonly metric: string; readonly unit: 'objects' | 'bytes' };
+  /** Returns what the job has done since its start, on all disks together. */
+  readonly work: (store: Store) => Promise<number>;
+  readonly unit: 'objects' | 'MB';
   /** Replaces `busyMs`. */
   readonly mostMs?: number;
 }
 
 const rebuild: Job = {
   start: replaceDisk,
-  work: { metric: 's3d_job_work_total{name="repair"', unit: 'objects' },
+  work: async () => (await Metrics.read()).sum('s3d_job_work_total{name="repair"'),
+  unit: 'objects',
 };
 
 const scrub: Job = {
@@ -48,7 +50,13 @@ const scrub: Job = {
     await command(store, 'admin', 'scrub', 'start');
     return (metrics) => metrics.sum('s3d_scrub_passes_total') >= passes + store.disks.paths.length;
   },
-  work: { metric: 's3d_scrub_bytes_total', unit: 'bytes' },
+  // The metrics count only whole segments.
+  async work(store) {
+    const status = await command(store, 'admin', 'scrub', 'status', '-json');
+    const { nodes } = JSON.parse(status) as { nodes: { checked_bytes: number }[] };
+    return nodes.reduce((sum, node) => sum + node.checked_bytes, 0) / 1e6;
+  },
+  unit: 'MB',
 };
 
 const compaction: Job = {
@@ -67,7 +75,8 @@ const compaction: Job = {
     await command(store, 'admin', 'jobs', 'resume', 'compaction');
     return (metrics) => metrics.sum('s3d_compaction_segments_total') >= store.disks.paths.length;
   },
-  work: { metric: 's3d_compaction_moved_bytes_total', unit: 'bytes' },
+  work: async () => (await Metrics.read()).sum('s3d_compaction_moved_bytes_total') / 1e6,
+  unit: 'MB',
   // Its work is only counted at the end of a segment, so it runs until each disk has finished one.
   mostMs: 180_000,
 };
@@ -104,14 +113,11 @@ function beside(job: Job): (options: StoreOptions, objects?: number) => Promise<
     await runClients(store, { title: 'without the job', load, mostMs: calmMs });
 
     const hasEnded = await job.start(store);
-    const [before, startMs] = [await Metrics.read(), performance.now()];
+    const startMs = performance.now();
     await runClients(store, { title: 'beside the job', load, mostMs: job.mostMs ?? busyMs, hasEnded });
-    const after = await Metrics.read();
-    const { metric, unit } = job.work;
-    const perSecond = (1000 * (after.sum(metric) - before.sum(metric))) / (performance.now() - startMs);
-    const rate =
-      unit === 'bytes' ? `${(perSecond / 1e6).toFixed(1)} MB/s` : `${perSecond.toFixed(1)} objects/s`;
-    print(`  the job: ${rate} on all disks together; ${hasEnded(after) ? 'finished' : 'not finished'}`);
+    const perSecond = (1000 * (await job.work(store))) / (performance.now() - startMs);
+    const state = hasEnded(await Metrics.read()) ? 'finished' : 'not finished';
+    print(`  the job: ${perSecond.toFixed(1)} ${job.unit}/s on all disks together; ${state}`);
   };
 }
 

@@ -53,7 +53,7 @@ export class Client implements Disposable {
 
   /** Stores the first objects of a series. Large ones go eight at once, so that their blocks alternate as under load. */
   async fill(series: Series, count: number): Promise<void> {
-    await mapConcurrently(range(count), series.sizeBytes > mib ? 8 : 32, (i) => this.put(series, i));
+    await mapConcurrently(range(count), series.sizeBytes >= mib ? 8 : 32, (i) => this.put(series, i));
   }
 
   /** Returns whether the request succeeds with the right answer. */
