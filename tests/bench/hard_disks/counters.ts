@@ -1,6 +1,6 @@
 /** What a modelled disk has done, or several of them together. */
 export interface Counters {
-  /** Time that the model charges. It hardly depends on how busy the machine is. */
+  /** Time that the model charges. A busy machine changes it less than it changes rates, but adds more of the periodic flushes. */
   readonly busySeconds: number;
   /** Seeks for reads. */
   readonly seeks: number;

@@ -100,7 +100,7 @@ function report(samples: readonly Sample[], objects: number): void {
   const busiest = Math.max(
     ...last.disks.map((disk, i) => disk.busySeconds - (first.disks[i]?.busySeconds ?? NaN)),
   );
-  // Unlike the rates above, this limit hardly depends on how busy the machine is.
+  // Unlike the rates above, this limit leaves out the time in which the server waits for a core.
   print(
     `  the time of the busiest disk would allow ${percent(bytes / busiest / modelBytesPerSecond)} of the speed`,
   );
