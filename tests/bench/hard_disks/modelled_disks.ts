@@ -23,6 +23,7 @@ const folderScript = `
 /**
  * Attaches a loop device to the file $1, and links $2 to it. It has the read-ahead $4 and the flag `rotational` $5 until
  * the input ends. Then $3 is unmounted. The kernel keeps both settings for the device's next user, so they are put back.
+ * The flag comes first, because recent kernels raise the read-ahead when it is set.
  */
 const loopScript = `
   trap '' PIPE
@@ -30,12 +31,12 @@ const loopScript = `
   trap 'losetup --detach "$device"' EXIT
   queue=/sys/block/\${device#/dev/}/queue
   read_ahead=$(< "$queue/read_ahead_kb") rotational=$(< "$queue/rotational")
-  ln -s "$device" "$2" && echo "$4" > "$queue/read_ahead_kb" && echo "$5" > "$queue/rotational" && echo && read -r
+  ln -s "$device" "$2" && echo "$5" > "$queue/rotational" && echo "$4" > "$queue/read_ahead_kb" && echo && read -r
   for attempt in {1..300}; do
     if ! findmnt --mountpoint "$3" > /dev/null || umount "$3"; then break; fi
     sleep 0.2
   done
-  echo "$read_ahead" > "$queue/read_ahead_kb" && echo "$rotational" > "$queue/rotational"`;
+  echo "$rotational" > "$queue/rotational" && echo "$read_ahead" > "$queue/read_ahead_kb"`;
 
 export interface DiskOptions {
   readonly count: number;
