@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { Random, SimulatedDisk } from '../base/files/testing/simulated_disk.ts';
 import { observedFileSystem, type DiskObserver } from '../base/files/disk_observer.ts';
+import { LogFullError } from './errors.ts';
 import { segmentFileName } from './format.ts';
 import { Log } from './log.ts';
 import type { LogOptions } from './log_options.ts';
@@ -56,6 +57,27 @@ describe('appends that defer their sync', () => {
       expect((await reopened.read(last!)).payload).toEqual(record.payload);
     }
   });
+});
+
+it('proves a long range although the only append that follows it is refused', async () => {
+  const disk = new SimulatedDisk(new Random(1));
+  disk.capacityBytes = 20_000;
+  const log = await open(disk, { reserveBytes: 10_000 });
+  const [first] = await log.append([record], deferred);
+  let refused: Promise<unknown> | undefined;
+  disk.fault = ({ kind }) => {
+    if (kind !== 'sync') return undefined;
+    refused ??= expect(log.append([{ ...record, payload: Buffer.alloc(2 ** 20) }])).rejects.toThrow(
+      LogFullError,
+    );
+    return undefined;
+  };
+  await log.append([record]);
+  await refused;
+  const next = disk.afterProcessEnd();
+  next.flipBit(segment, { offset: first!.offset + 100 });
+  await using reopened = await open(next);
+  expect(reopened.recovery).toMatchObject({ cut: [], damaged: [{ from: first!.offset }] });
 });
 
 it('prefetches one range after the other', async () => {

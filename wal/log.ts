@@ -400,7 +400,7 @@ export class Log implements AppendLog {
       const needsProof = !defersSync && this.#hasUnsyncedRecords;
       const all = await this.#commit(records, { defersSync });
       // Without a later record, recovery would take damage anywhere in this long range for a torn tail.
-      if (needsProof && this.#waiting.length === 0) await this.#writeAnchor({ defersSync: true });
+      if (needsProof) await this.#writeAnchor({ defersSync: true });
       const positions = all.filter((_, at) => records[at]?.type !== INTERNAL_TYPE);
       let from = 0;
       for (const append of group) {

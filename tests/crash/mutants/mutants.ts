@@ -58,8 +58,8 @@ export const mutants: readonly Mutant[] = [
     name: 'no anchor after a long sync',
     bug: 'Damage in the blocks of the last shard passes for a torn tail.',
     file: 'wal/log.ts',
-    find: `if (needsProof && `,
-    replace: `if (false && `,
+    find: `if (needsProof) `,
+    replace: `if (false) `,
     only: 'wal/deferred_sync.test.ts',
   },
   {
