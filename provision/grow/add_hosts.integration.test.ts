@@ -65,3 +65,15 @@ test('a refusal changes nothing', async () => {
   await expect(grow('one', 'two', 'three')).rejects.toThrow('has never run');
   expect([await readFile(file, 'utf8'), await readdir(folder)]).toEqual(before);
 });
+
+test('takes sleep_after out of all configs, because no host would start with it', async () => {
+  const { file, out, grow } = await machine();
+  await writeFile(file, `${await readFile(file, 'utf8')}\n[disks]\nsleep_after = "1m"\n`);
+  expect((await loadConfig(file)).disks.sleep_after).toBe(60_000);
+  await grow('one', 'two', 'three');
+  const configs = [
+    loadConfig(file),
+    loadConfig(join(out, 'two/cluster.toml'), { basePath: join(out, 'two') }),
+  ];
+  expect((await Promise.all(configs)).map(({ disks }) => disks.sleep_after)).toEqual([undefined, undefined]);
+});

@@ -65,6 +65,8 @@ export function machineTables(
     node_host: own,
     rs: listed.rs,
     nodes,
+    // Only the disks of a single machine can sleep.
+    ...(listed.disks.sleep_after !== undefined && { disks: { sleep_after: undefined } }),
     ...(db.length > 0 && { db, discovery: { seeds: [...new Set(seeds.map(formatAddress))].slice(0, 64) } }),
   });
 }

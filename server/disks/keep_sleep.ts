@@ -4,7 +4,7 @@ import { withTimeout } from '../../base/async/waiting.ts';
 import { readOwnerOf } from '../../base/level/owner_file.ts';
 import { patientClock, patientForegroundClock } from '../../base/time/patient_clock.ts';
 import type { Config } from '../config/config.ts';
-import { hasSeeds, isFirstHost } from '../config/discovery.ts';
+import { hasSeeds } from '../config/discovery.ts';
 import { usesPostgres } from '../config/postgres.ts';
 import type { Roles } from '../config/roles.ts';
 import { UsageError } from '../errors.ts';
@@ -24,13 +24,11 @@ export function diskSleepOf(config: Config, roles: Roles): DiskSleep | undefined
   const isAlone =
     config.backend === 'filesystem'
       ? roles.gateway
-      : roles.isWholeStore &&
-        (!hasSeeds(config) || isFirstHost(config)) &&
-        roles.dbs.length >= config.db.length;
+      : roles.isWholeStore && !hasSeeds(config) && roles.dbs.length >= config.db.length;
   if (isAlone && !usesPostgres(config)) return new DiskSleep();
   const store = usesPostgres(config)
     ? 'the metadata is in PostgreSQL'
-    : 'this store has several processes or hosts';
+    : 'this store is set up for several processes or hosts';
   throw new UsageError(
     `${config.file}: disks.sleep_after: disks can sleep only if one process runs the whole store, but ${store}; remove this key, or S3D_SLEEP_AFTER`,
   );
