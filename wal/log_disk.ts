@@ -77,7 +77,7 @@ export class LogDisk {
       throw error;
     };
     const call = pinned === undefined ? action : () => action().catch(explained);
-    return this.calls.runEssential(guard === undefined ? call : () => guard(call, { isDurable }));
+    return this.calls.runFirst(guard === undefined ? call : () => guard(call, { isDurable }));
   }
 
   #sync(action: () => Promise<void>): Promise<void> {

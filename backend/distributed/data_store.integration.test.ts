@@ -397,6 +397,23 @@ describe('a write', () => {
     await cluster.store.close();
   });
 
+  it('waits longer for a node that other large writes keep busy', async () => {
+    const clock = new ManualClock();
+    const timing = { pollMs: 100, lateMs: 100, stallMs: 10_000 };
+    const cluster = await openCluster({ data: 3, parity: 2 }, { count: 5, clock, timing });
+    const busy = cluster.nodes[2]!;
+    busy.onStored = 'stall';
+    const bytes = randomBytes(4 * 2 ** 20);
+    const writes = Array.from({ length: 8 }, () => put(cluster.store, bytes));
+    await expect
+      .poll(() => cluster.nodes.map((node) => node.shards.size))
+      .toSatisfy((sizes: number[]) => sizes.every((size, at) => at === 2 || size === 8));
+    await clock.advance(900);
+    busy.resume();
+    for (const { operations } of await Promise.all(writes)) expect(operations).toEqual([]);
+    await cluster.store.close();
+  });
+
   it('is not held up by a stalled node', async () => {
     for (const state of ['up', 'suspect', 'down'] as const) {
       const cluster = await openCluster({ data: 3, parity: 2 });

@@ -64,7 +64,7 @@ export interface Timing {
   readonly hedgeMs: number;
   /** Lower limit for the measured hedge delay. */
   readonly minHedgeMs: number;
-  /** A read that has waited this long for a block sends a hedged request even if the budget for these is used up. */
+  /** A short read that has waited this long for a block sends a hedged request even if the budget for these is used up. */
   readonly maxHedgeMs: number;
   /** Time for which a read retries when too few nodes answer. */
   readonly unavailableMs: number;

@@ -37,6 +37,8 @@ export class DiskCalls {
   #threads = 0;
   #first: Call | undefined;
   #last: Call | undefined;
+  /** The last waiting call of `runFirst`. */
+  #lastOfFirst: Call | undefined;
   #waiting = 0;
   #failure: Error | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -64,6 +66,11 @@ export class DiskCalls {
     return this.#call(action, 1);
   }
 
+  /** Like `runEssential`, but passes the calls that wait. A writer would otherwise wait for all reads at each of its steps. */
+  runFirst<T>(action: () => Promise<T>): Promise<T> {
+    return this.#call(action, 1, { isFirst: true });
+  }
+
   /** Runs a call at once, and only watches it for a stall. For calls whose threads are limited elsewhere. */
   watch<T>(action: () => Promise<T>): Promise<T> {
     return this.#call(action, 0);
@@ -86,7 +93,7 @@ export class DiskCalls {
     if (!this.#isHanging()) await (this.#hanging ??= Promise.withResolvers()).promise;
   }
 
-  #call<T>(action: () => Promise<T>, threads: 0 | 1): Promise<T> {
+  #call<T>(action: () => Promise<T>, threads: 0 | 1, { isFirst = false } = {}): Promise<T> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const run = async (): Promise<void> => {
@@ -100,7 +107,7 @@ export class DiskCalls {
     };
     const call: Call = { id: ++this.#lastId, start: () => void run(), reject, startTick: 0, next: undefined };
     if (threads === 0 || this.#threads < maxRunningCalls) call.start();
-    else this.#add(call);
+    else this.#add(call, isFirst);
     return promise;
   }
 
@@ -122,10 +129,13 @@ export class DiskCalls {
     this.#idle = undefined;
   }
 
-  #add(call: Call): void {
-    if (this.#last === undefined) this.#first = call;
-    else this.#last.next = call;
-    this.#last = call;
+  #add(call: Call, isFirst: boolean): void {
+    const before = isFirst ? this.#lastOfFirst : this.#last;
+    call.next = before === undefined ? this.#first : before.next;
+    if (before === undefined) this.#first = call;
+    else before.next = call;
+    if (call.next === undefined) this.#last = call;
+    if (isFirst) this.#lastOfFirst = call;
     this.#waiting += 1;
   }
 
@@ -135,6 +145,7 @@ export class DiskCalls {
     this.#first = call.next;
     call.next = undefined;
     if (this.#first === undefined) this.#last = undefined;
+    if (this.#lastOfFirst === call) this.#lastOfFirst = undefined;
     this.#waiting -= 1;
     return call;
   }

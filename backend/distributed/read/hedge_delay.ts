@@ -11,6 +11,8 @@ const deviationWeight = 1 / 4;
  * averages don't show how long a hard disk that is only busy takes for the first block of a run.
  */
 const longReadShare = 1 / 4;
+/** Without a budget, it waits this many times `maxHedgeMs`. Hedged requests only add seeks where all disks are overloaded. */
+const longReadPatience = 4;
 
 /**
  * Decides when a block is late and another shard should be requested. The limit follows the recent response times of
@@ -42,5 +44,10 @@ export class HedgeDelay {
     const { hedgeMs, minHedgeMs, maxHedgeMs } = this.#timing;
     const measuredMs = this.#meanMs === undefined ? hedgeMs : this.#meanMs + 4 * this.#deviationMs;
     return Math.min(Math.max(measuredMs, isLong ? longReadShare * maxHedgeMs : minHedgeMs), maxHedgeMs);
+  }
+
+  /** Time after which another shard is requested even if the budget is used up. */
+  overdueMs({ isLong }: { readonly isLong: boolean }): number {
+    return this.#timing.maxHedgeMs * (isLong ? longReadPatience : 1);
   }
 }

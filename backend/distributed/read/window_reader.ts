@@ -377,7 +377,7 @@ export class WindowReader {
     let dueMs = timing.stallMs;
     for (const { fetch } of this.#shards) {
       if (fetch === undefined) continue;
-      const limits = fetch.late ? [timing.stallMs] : [lateMs, timing.maxHedgeMs];
+      const limits = fetch.late ? [timing.stallMs] : [lateMs, hedgeDelay.overdueMs(this.#options)];
       const idleMs = fetch.idleMs();
       for (const limit of limits) if (limit > idleMs) dueMs = Math.min(dueMs, limit - idleMs);
     }
@@ -396,7 +396,7 @@ export class WindowReader {
       else if (!fetch.late) {
         const hedge =
           fetch.node.state() !== 'up' ||
-          idleMs >= timing.maxHedgeMs ||
+          idleMs >= hedgeDelay.overdueMs(this.#options) ||
           (idleMs >= hedgeDelay.lateMs(this.#options) && hedgeDelay.budget.spend());
         if (hedge) fetch.late = true;
       }

@@ -42,6 +42,11 @@ interface ContentWriterOptions {
  * millisecond for this many bytes.
  */
 const rebuiltBytesPerMs = 100_000;
+/**
+ * A hard disk that also reads may first have to write what other uploads have queued, at this rate. Small content doesn't
+ * wait for that, because its repair costs little.
+ */
+const busyBytesPerMs = 50_000;
 /** The last shards may also take this many times as long as the others. Then a busy cluster doesn't give up shards. */
 const patienceFactor = 2;
 
@@ -321,8 +326,16 @@ export class ContentWriter {
       this.#lastSlots = ready.length < this.#minDurable ? undefined : { slots, sinceMs };
       await this.#changed.promise;
     }
-    if (this.#lastSlots !== undefined) this.#heldMs += clock.monotonicMs() - this.#lastSlots.sinceMs;
+    if (this.#lastSlots !== undefined) this.#heldMs += this.#unexcusedMs(this.#lastSlots.sinceMs);
     this.#lastSlots = undefined;
+  }
+
+  /** Returns the part of a wait for the last shards that the queues of other writes don't explain. */
+  #unexcusedMs(sinceMs: number): number {
+    const { clock, memory } = this.#options;
+    const isLarge = !this.#ended || this.#contentBytes >= bigRunBytes;
+    const queuedMs = isLarge ? (memory.usedBytes - this.#heldBytes) / busyBytesPerMs : 0;
+    return Math.max(0, clock.monotonicMs() - sinceMs - queuedMs);
   }
 
   /** Gives up shards that hold up the write, if enough others are stored. */
@@ -330,7 +343,7 @@ export class ContentWriter {
     if (this.#lastSlots === undefined) return;
     const { clock, timing, slowNodes } = this.#options;
     const nowMs = clock.monotonicMs();
-    const heldMs = this.#heldMs + nowMs - this.#lastSlots.sinceMs;
+    const heldMs = this.#heldMs + this.#unexcusedMs(this.#lastSlots.sinceMs);
     const othersMs = nowMs - this.#startMs - heldMs;
     const allowedMs = timing.lateMs + this.#contentBytes / rebuiltBytesPerMs + patienceFactor * othersMs;
     if (heldMs < allowedMs) return;
