@@ -97,7 +97,7 @@ it('prefetches one range after the other', async () => {
 });
 
 describe('a log that measures its disk', () => {
-  it('takes it for a hard disk until several syncs in a row were quick', async () => {
+  it('takes it for a hard disk until several of the latest syncs were quick', async () => {
     let isSlow = true;
     const timed: DiskObserver['timed'] = (operation, run) =>
       operation === 'sync' && isSlow ? sleep(5).then(run) : run();
@@ -106,10 +106,13 @@ describe('a log that measures its disk', () => {
       foundDamage: () => undefined,
     });
     await using log = await open(disk, { seeks: 'measure' });
-    for (isSlow of [true, false, false, true, false, true]) await log.append([record]);
+    for (let count = 0; count < 40; count++) {
+      isSlow = count % 17 !== 0;
+      await log.append([record]);
+    }
     expect(log.seeks).toBe(true);
-    isSlow = false;
-    await expect.poll(() => log.append([record]).then(() => log.seeks), { interval: 1 }).toBe(false);
+    const alternate = () => ((isSlow = !isSlow), log.append([record]).then(() => log.seeks));
+    await expect.poll(alternate, { interval: 1 }).toBe(false);
     isSlow = true;
     await log.append([record]);
     expect(log.seeks).toBe(false);

@@ -6,8 +6,13 @@ import type { LogOptions } from './log_options.ts';
 
 /** Read errors within this distance count as one place, because a scratch covers neighbouring sectors. */
 const PLACE_BYTES = 1024 * 1024;
-/** A hard disk needs longer for a sync. Only one that had nothing to write is quick, so it takes several to prove an SSD. */
-const QUICK_SYNCS = { ms: 2, inARow: 3 };
+/**
+ * So many quick syncs among the latest prove an SSD. A busy thread makes most syncs look slow, and another file's sync can
+ * make one of a hard disk look quick.
+ */
+const QUICK_SYNCS = { ms: 3, count: 3, among: 32 };
+/** A later sync may have nothing left to do. */
+const FRESH_WRITE_MS = 50;
 
 /**
  * A log's use of its disk. It limits the threads that the log takes, notices a disk that hangs or can't be read, and
@@ -23,7 +28,10 @@ export class LogDisk {
   /** Places that could not be read since the last read that succeeded. */
   readonly #unreadable = new Set<string>();
   #isReleased = false;
-  #quickSyncs = 0;
+  /** Whether each of the latest syncs was quick, until enough of them were. */
+  #syncsWereQuick: readonly boolean[] = [];
+  #isQuick = false;
+  #wroteMs = -Infinity;
 
   constructor(options: Required<LogOptions>, lock: DirectoryLock) {
     const { fileSystem: inner, stallTimeoutMs: timeoutMs } = options;
@@ -53,7 +61,7 @@ export class LogDisk {
   /** See `Log.seeks`. */
   get seeks(): boolean {
     const { seeks } = this.#options;
-    return seeks === 'measure' ? this.#quickSyncs < QUICK_SYNCS.inARow : seeks;
+    return seeks === 'measure' ? !this.#isQuick : seeks;
   }
 
   /**
@@ -80,14 +88,21 @@ export class LogDisk {
     return this.calls.runFirst(guard === undefined ? call : () => guard(call, { isDurable }));
   }
 
-  #sync(action: () => Promise<void>): Promise<void> {
+  #sync(action: () => Promise<void>, { writes }: { readonly writes: boolean }): Promise<void> {
     const timed = async (): Promise<void> => {
       const startMs = performance.now();
+      const hasWork = writes || startMs - this.#wroteMs < FRESH_WRITE_MS;
       await action();
-      if (this.seeks)
-        this.#quickSyncs = performance.now() - startMs < QUICK_SYNCS.ms ? this.#quickSyncs + 1 : 0;
+      const isQuick = hasWork && performance.now() - startMs < QUICK_SYNCS.ms;
+      this.#syncsWereQuick = [...this.#syncsWereQuick, isQuick].slice(-QUICK_SYNCS.among);
+      this.#isQuick ||= this.#syncsWereQuick.filter(Boolean).length >= QUICK_SYNCS.count;
     };
     return this.#run(this.seeks ? timed : action, { isDurable: true });
+  }
+
+  async #write(action: () => Promise<void>): Promise<void> {
+    await this.#run(action);
+    this.#wroteMs = performance.now();
   }
 
   /** The log on a disk that is mounted over this one has files with the same names. */
@@ -110,9 +125,10 @@ export class LogDisk {
           this.#isReleased
             ? this.#refuse()
             : this.calls.run(() => this.#read(file, { path, target, position })),
-        write: (pieces, position) => this.#run(() => file.write(pieces, position)),
-        dataSync: () => this.#sync(() => file.dataSync()),
-        writeDurably: (pieces, position) => this.#sync(() => file.writeDurably(pieces, position)),
+        write: (pieces, position) => this.#write(() => file.write(pieces, position)),
+        dataSync: () => this.#sync(() => file.dataSync(), { writes: false }),
+        writeDurably: (pieces, position) =>
+          this.#sync(() => file.writeDurably(pieces, position), { writes: true }),
         truncate: (sizeBytes) => this.#run(() => file.truncate(sizeBytes)),
         size: () => this.#run(() => file.size()),
         // If the call is rejected before it starts, `release` closes the file.

@@ -13,6 +13,7 @@ const files = {
   'vda/queue/rotational': '1',
   'sdb/queue/rotational': '1',
   'sdb/device/vendor': 'QEMU    ',
+  'loop0/queue/rotational': '0',
   'md0/queue/rotational': '1',
   'dm-0/queue/rotational': '1',
 };
@@ -23,6 +24,7 @@ it.each([
   ['a partition of one', 'sda/sda1', true],
   ['an SSD', 'nvme0n1', false],
   ['RAID with a hard disk', 'md0', true],
+  ['a loop device', 'loop0', undefined],
   ['a virtio disk', 'vda', undefined],
   ['an emulated SCSI disk', 'sdb', undefined],
   ['LVM on a virtual disk', 'dm-0', undefined],

@@ -4,7 +4,7 @@ import { basename, join } from 'node:path';
 import { unlessMissing } from '../system_errors.ts';
 import { deviceName } from './mount_table.ts';
 
-/** Disks of virtual machines claim to rotate, whatever is behind them. */
+/** Virtual disks don't know what is behind them. */
 const virtualDisk = /^(?:vd|xvd|rbd|nbd)/;
 const virtualVendor = /^(?:QEMU|VMware|Msft|Google|VBOX|XEN|DO|Linode)\b/i;
 const closed = ['EACCES', 'EPERM', 'ENOTDIR'];
@@ -15,9 +15,9 @@ export async function rotates(path: string, sys = '/sys'): Promise<boolean | und
   return found && deviceRotates(join(sys, 'dev/block', deviceName(found.dev)));
 }
 
-/** Returns the option `seeks` for a log. A disk that doesn't rotate may still be as slow, such as a volume on the network. */
-export async function seeksAt(path: string): Promise<true | 'measure'> {
-  return (await rotates(path)) === true || 'measure';
+/** Returns the option `seeks` for a log. */
+export async function seeksAt(path: string): Promise<boolean | 'measure'> {
+  return (await rotates(path)) ?? 'measure';
 }
 
 async function deviceRotates(link: string): Promise<boolean | undefined> {
@@ -35,5 +35,7 @@ async function deviceRotates(link: string): Promise<boolean | undefined> {
   const isVirtual =
     virtualDisk.test(basename(device)) || virtualVendor.test((await read('device/vendor')) ?? '');
   const flag = await read('queue/rotational');
-  return flag === '0' ? false : flag === '1' && !isVirtual ? true : undefined;
+  // A loop device repeats the claim of the disk below it, and denies rotation if there is none, as on FUSE.
+  if (isVirtual || (flag === '0' && basename(device).startsWith('loop'))) return undefined;
+  return flag === undefined ? undefined : flag === '1';
 }
