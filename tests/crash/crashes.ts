@@ -92,7 +92,7 @@ async function crash<World>(subject: Subject<World>, moment: History<World>, cha
   await subject.check({ world, disk }, chance);
 }
 
-/** Adds faults: in a third of the histories a call fails, in a fifth the disk fills up. */
+/** Adds faults: in a third of the histories a call fails, in a fifth the disk fills up, and in some a new segment finds no space. */
 function provoke(disk: SimulatedDisk, random: Random): void {
   if (random.chance(0.33)) {
     const failing = 5 + random.below(60);
@@ -100,6 +100,15 @@ function provoke(disk: SimulatedDisk, random: Random): void {
     disk.fault = ({ number }) => (number === failing ? fault : undefined);
   } else if (random.chance(0.3)) {
     disk.capacityBytes = 6000 + random.below(40_000);
+  } else if (random.chance(0.2)) {
+    let isDue = true;
+    let created: string | undefined;
+    disk.fault = ({ kind, path, number }) => {
+      if (kind === 'create' && number > 10 && path.endsWith('.seg')) created ??= path;
+      if (!isDue || kind !== 'write' || path !== created) return undefined;
+      isDue = false;
+      return 'ENOSPC';
+    };
   }
 }
 

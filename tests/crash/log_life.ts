@@ -52,7 +52,11 @@ async function work(log: Log, ledger: Ledger, random: Random): Promise<void> {
     });
     for (const outcome of await Promise.allSettled(together))
       if (outcome.status === 'rejected') throw outcome.reason;
-    if (random.chance(0.2)) await log.roll();
+    if (random.chance(0.2)) {
+      await log.roll().catch((error: unknown) => {
+        if (!(error instanceof LogFullError)) throw error;
+      });
+    }
     if (random.chance(0.2)) await log.syncIfQuiet().then(() => log.syncIfQuiet());
     const oldest = log.segments[0];
     if (random.chance(0.1) && oldest?.sealed === true) {
