@@ -3,7 +3,7 @@
  * the older copy soon has the higher term, or uses the same one again.
  */
 import { crc32 } from 'node:zlib';
-import { isArchiveKey } from '../../backend/distributed/archive/archive_rows.ts';
+import { isArchiveKey } from '../../backend/state/archive_ids.ts';
 import type { RetainedLog } from '../../s3db/raft/reconcile.ts';
 import type { LogEnd } from '../../s3db/raft/return_check.ts';
 import { runsDiffer, type TermRun as CommittedRun } from '../../s3db/replica/term_history.ts';

@@ -1,6 +1,6 @@
 import type { Keyring } from '../../backend/content/encryption/keyring.ts';
 import { decodeWrapped } from '../../backend/content/encryption/transit/wrapped_key.ts';
-import { isArchiveId } from '../../backend/distributed/archive_ids.ts';
+import { isArchiveId } from '../../backend/state/archive_ids.ts';
 import { isContentKey } from '../../backend/distributed/content_index.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from '../../backend/distributed/locator.ts';
 import { decodeMembers, membersKey } from '../../backend/distributed/members/members.ts';

@@ -19,7 +19,7 @@ import { decodeLogPage, type LogPage } from '../../s3db/backup/archive/feed_mess
 import { readSegment } from '../../s3db/backup/archive/segments.ts';
 import { isHaltOfRestore } from '../../s3db/backup/restore.ts';
 import type { ArchiverPorts } from './ports.ts';
-import { isRoutine } from '../../backend/distributed/archive/routine_rows.ts';
+import { isRoutine } from '../../backend/state/routine_rows.ts';
 
 export interface History {
   readonly id: string;

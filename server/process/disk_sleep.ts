@@ -1,4 +1,4 @@
-import { isRoutine } from '../../backend/distributed/archive/routine_rows.ts';
+import { isRoutine } from '../../backend/state/routine_rows.ts';
 import type { SleepingDisks } from '../../backend/state/global_state.ts';
 import type { Batch } from '../../s3db/database.ts';
 

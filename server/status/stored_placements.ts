@@ -1,6 +1,6 @@
 import type { NodeView } from '../../admin/cluster/cluster_view.ts';
 import { holdsShards } from '../../admin/cluster/failed_disks.ts';
-import { lastArchiveId } from '../../backend/distributed/archive_ids.ts';
+import { lastArchiveId } from '../../backend/state/archive_ids.ts';
 import { EngineContentIndex } from '../../backend/distributed/content_index.ts';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { decodeLocator, type ContentLayout } from '../../backend/distributed/locator.ts';

@@ -1,10 +1,8 @@
-import { archivePrefix } from '../../../s3db/backup/archive/archive_store.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { ContentId, Locator, WrittenContent } from '../../data_store.ts';
 import { decodeContent, encodeContent } from '../../engine/rows/content_row.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { deleteRow, scanPages } from '../../state/state_rows.ts';
-import { isArchiveId } from '../archive_ids.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import { queueKeysOf } from '../transfer/repair_rows.ts';
 
@@ -35,14 +33,6 @@ export async function readFileRow(state: GlobalState, id: ContentId): Promise<Fi
 export async function readFileRows(state: GlobalState, prefix: Uint8Array): Promise<FileRow[]> {
   const pages = await Array.fromAsync(scanPages(state, { table: 'objects', prefix, limit: 1000 }));
   return pages.flatMap(({ items }) => items.flatMap(({ value }) => fileOf(value) ?? []));
-}
-
-/** Returns whether a row only says where a file of the archive is, or queues work on its shards. */
-export function isArchiveKey(table: string, key: Uint8Array): boolean {
-  if (table === 'objects') return isArchiveId(key);
-  if (table !== 'state') return false;
-  const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
-  return bytes.includes(archivePrefix) && /^(?:repair|crowded|retired)\//.test(bytes.toString('latin1'));
 }
 
 function fileOf(value: Uint8Array): FileRow | undefined {

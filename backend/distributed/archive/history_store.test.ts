@@ -14,7 +14,8 @@ import { foundOn, openArchive, textsOf } from '../testing/archive_cluster.ts';
 import { repairs, shardCount } from '../testing/cluster.ts';
 import { run } from '../testing/repair_cluster.ts';
 import { addToRepair, repairRows } from '../transfer/repair_rows.ts';
-import { isArchiveKey, readFileRows } from './archive_rows.ts';
+import { isArchiveKey } from '../../state/archive_ids.ts';
+import { readFileRows } from './archive_rows.ts';
 
 const [one, two] = [Buffer.from('one'), Buffer.from('two')];
 

@@ -1,7 +1,7 @@
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import type { ShardKey } from '../../../shards/shard_storage.ts';
 import type { Locator } from '../../data_store.ts';
-import { isArchiveId } from '../archive_ids.ts';
+import { isArchiveId } from '../../state/archive_ids.ts';
 import { decodeLocator } from '../locator.ts';
 import type { ShardNode } from '../ports.ts';
 import { withDeadline } from '../waiting.ts';

@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { ShardKey, ShardStat, ShardStorage } from '../../../shards/shard_storage.ts';
-import { isArchiveId } from '../archive_ids.ts';
+import { isArchiveId } from '../../state/archive_ids.ts';
 import { contentIdBefore } from '../shard_order.ts';
 import { withDeadline, type Deadline } from '../waiting.ts';
 

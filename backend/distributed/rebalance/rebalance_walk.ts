@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Clock } from '../../../base/time/clock.ts';
 import type { Pace } from '../../../base/async/pace.ts';
 import type { GlobalState } from '../../state/global_state.ts';
-import { isArchiveId } from '../archive_ids.ts';
+import { isArchiveId } from '../../state/archive_ids.ts';
 import type { ContentIndex, ContentPage } from '../content_index.ts';
 import { decodeLocator } from '../locator.ts';
 import { shardLength } from '../stripes.ts';

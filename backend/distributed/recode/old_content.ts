@@ -1,5 +1,5 @@
 import type { GlobalState } from '../../state/global_state.ts';
-import { lastArchiveId } from '../archive_ids.ts';
+import { lastArchiveId } from '../../state/archive_ids.ts';
 import { EngineContentIndex, type ContentPage } from '../content_index.ts';
 import { isSameCode, type CodeShape } from '../erasure/codec.ts';
 import { decodeLocator } from '../locator.ts';

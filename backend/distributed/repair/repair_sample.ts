@@ -2,7 +2,7 @@ import { given } from '../../../base/given.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { partitionCount } from '../../jobs/partitions.ts';
 import { scanPages, type Row } from '../../state/state_rows.ts';
-import { isArchiveId, lastArchiveId } from '../archive_ids.ts';
+import { isArchiveId, lastArchiveId } from '../../state/archive_ids.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import {
   afterPartition,

@@ -1,4 +1,4 @@
-import { lastArchiveId } from '../archive_ids.ts';
+import { lastArchiveId } from '../../state/archive_ids.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import { comparePage } from './page_comparison.ts';
 import type { RepairPorts } from '../transfer/repair_ports.ts';

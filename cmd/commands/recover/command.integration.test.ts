@@ -18,7 +18,7 @@ import { encode } from 'cborg';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { rowKey } from '../../../backend/content/encryption/key_register.ts';
-import { isArchiveId } from '../../../backend/distributed/archive_ids.ts';
+import { isArchiveId } from '../../../backend/state/archive_ids.ts';
 import { epochPrefix } from '../../../backend/distributed/epochs.ts';
 import { progressRow } from '../../../backend/engine/rows/replication_rows.ts';
 import { tierRows } from '../../../backend/engine/rows/tier_rows.ts';

@@ -1,7 +1,7 @@
-import { isArchiveKey } from './archive_rows.ts';
-import { stateKeys, type KeyStart } from '../../state/keys.ts';
-import type { Operation } from '../../../s3db/database.ts';
-import { clockTable } from '../../../s3db/time/clock_marks.ts';
+import { isArchiveKey } from './archive_ids.ts';
+import { stateKeys, type KeyStart } from './keys.ts';
+import type { Operation } from '../../s3db/database.ts';
+import { clockTable } from '../../s3db/time/clock_marks.ts';
 
 /** Rows that an idle store writes, and that its processes write again by themselves after a restore. */
 const reports: readonly KeyStart[] = [

@@ -8,3 +8,11 @@ export const lastArchiveId: ContentId = Buffer.concat([archivePrefix, Buffer.all
 export function isArchiveId(contentId: ContentId): boolean {
   return contentId.length === 32 && archivePrefix.every((byte, at) => contentId[at] === byte);
 }
+
+/** Returns whether a row only says where a file of the archive is, or queues work on its shards. */
+export function isArchiveKey(table: string, key: Uint8Array): boolean {
+  if (table === 'objects') return isArchiveId(key);
+  if (table !== 'state') return false;
+  const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
+  return bytes.includes(archivePrefix) && /^(?:repair|crowded|retired)\//.test(bytes.toString('latin1'));
+}
