@@ -89,9 +89,9 @@ const holdTicks = 40;
 
 /**
  * Number of election timeouts after which an unfinished log write counts as stuck. A leader then resigns: its heartbeats
- * would keep the others from electing a leader that can write. A hard disk can be that late merely because it is busy.
+ * would keep the others from electing a leader that can write.
  */
-const stuckWriteElections = { usual: 2, onHardDisk: 6 };
+const stuckWriteElections = 2;
 /** Number of election timeouts in which a follower must store the entries of one message that it is sent from the disk. */
 const catchUpElections = 8;
 
@@ -290,8 +290,7 @@ export class RaftDriver {
   #checkWrites(): void {
     const { electionTicks } = this.#options.timing ?? defaultTiming;
     for (const write of this.#writes) write.ticks++;
-    const elections = stuckWriteElections[this.#options.storage.seeks === true ? 'onHardDisk' : 'usual'];
-    const isStuck = (this.#writes[0]?.ticks ?? 0) > elections * electionTicks;
+    const isStuck = (this.#writes[0]?.ticks ?? 0) > stuckWriteElections * electionTicks;
     this.#core.holdElections(isStuck);
     if (isStuck) this.#core.resign();
   }
