@@ -93,9 +93,11 @@ export function keepSleep(
       const beganMs = performance.now();
       if (isNeeded() || sleep.isWaking) {
         if (sleep.isAsleep) {
-          await check();
+          const havePassed = await check();
           sleep.markAwake();
-          logger.info({ ms: Math.round(performance.now() - beganMs) }, 'the disks are awake');
+          const ms = Math.round(performance.now() - beganMs);
+          if (havePassed) logger.info({ ms }, 'the disks are awake');
+          else logger.warn({ ms }, 'the sleep has ended, but a disk has failed its check or not answered');
         }
         usedMs = performance.now();
       } else if (!sleep.isAsleep && beganMs - usedMs >= quietMs && admission?.hasClients !== true) {

@@ -1,4 +1,4 @@
-/** What an operator asks of s3d, or tells it. */
+/** Reads the metrics of s3d, and runs its commands. */
 import assert from 'node:assert/strict';
 import { rawRequest } from '../../harness/raw_request.ts';
 import { s3dOutput } from '../../harness/run_s3d.ts';

@@ -1,4 +1,4 @@
-/** What a modelled disk has done, or several of them together. */
+/** I/O counters of the modelled disks: busy time, seeks, flushes and bytes. */
 export interface Counters {
   /** Time that the model charges. A busy machine changes it less than it changes rates, but adds more of the periodic flushes. */
   readonly busySeconds: number;
