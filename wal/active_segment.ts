@@ -9,7 +9,12 @@ import { isNoSpace } from '../base/system_errors.ts';
 export interface ActiveSegment {
   readonly segment: Segment;
   readonly file: File;
+  /** Size of the file, if `preallocate` has made it longer than the segment. */
+  allocatedBytes?: number;
 }
+
+/** Larger groups just make the file longer, because writing their space twice would cost more than it saves. */
+const MAX_GROUP_SHARE = 1 / 8;
 
 /**
  * Creates a segment with only its header, and makes it durable.
@@ -36,4 +41,32 @@ export async function createSegment(
     throw new LogFullError('no space left for a new segment', { cause: error });
   }
   return { segment: { id: next.id, sizeBytes: SEGMENT_HEADER_BYTES, sealed: false }, file };
+}
+
+/**
+ * Puts `aheadBytes` of zeros after the segment, if a small group would otherwise make the file longer. The sync of a
+ * write over them leaves the file system's journal alone, which saves one of two flushes.
+ */
+export async function preallocate(
+  active: ActiveSegment,
+  { groupBytes, aheadBytes }: { readonly groupBytes: number; readonly aheadBytes: number },
+): Promise<void> {
+  const { segment, file, allocatedBytes = 0 } = active;
+  if (groupBytes > aheadBytes * MAX_GROUP_SHARE || segment.sizeBytes + groupBytes <= allocatedBytes) return;
+  const from = Math.max(segment.sizeBytes, allocatedBytes);
+  active.allocatedBytes = from + aheadBytes;
+  try {
+    await file.writeDurably([Buffer.alloc(aheadBytes)], from);
+  } catch (error) {
+    // The group itself may still fit.
+    if (!isNoSpace(error)) throw error;
+    await trim(active);
+  }
+}
+
+/** Makes the file end with the last record, durably. */
+export async function trim(active: ActiveSegment): Promise<void> {
+  delete active.allocatedBytes;
+  await active.file.truncate(active.segment.sizeBytes);
+  await active.file.dataSync();
 }

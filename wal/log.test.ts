@@ -348,6 +348,47 @@ describe('failing disks', () => {
     await log.close();
   });
 
+  it('offers no segment for deletion that has its seal, but no room for a successor', async () => {
+    const disk = new SimulatedDisk(new Random(1));
+    const log = await openOn(disk);
+    await log.append([record('a')]);
+    disk.capacityBytes = disk.contents(`${DIRECTORY}/log.id`).length + log.end.offset + 60;
+    await expect(log.roll()).rejects.toThrow('no space left for a new segment');
+    expect(log.segments).toMatchObject([{ id: 1, sealed: false }]);
+    await log.close();
+  });
+
+  it('writes small groups over zeros, of which a seal, a close and a crash leave nothing', async () => {
+    const disk = new SimulatedDisk(new Random(1));
+    const options = { preallocatedBytes: 4096 };
+    const log = await openOn(disk, options);
+    await log.append([record('a')]);
+    const size = disk.contents(segmentPath(1)).length;
+    await log.append([record('b')]);
+    expect(disk.contents(segmentPath(1))).toHaveLength(size);
+    await log.roll();
+    expect(disk.contents(segmentPath(1))).toHaveLength(log.segments[0]!.sizeBytes);
+    await log.append([record('c')]);
+
+    const next = disk.afterProcessEnd();
+    const reopened = await openOn(next, options);
+    expect(reopened.recovery).toMatchObject({ cut: [], damaged: [] });
+    await reopened.append([record('d')]);
+    await reopened.close();
+    const withoutOption = await openOn(next.afterProcessEnd());
+    expect(withoutOption.recovery).toMatchObject({ cut: [], damaged: [] });
+    expect(keys(await collect(withoutOption.scan()))).toEqual(['a', 'b', 'c', 'd']);
+  });
+
+  it('takes a small group for which there is room, though not for the zeros', async () => {
+    const disk = new SimulatedDisk(new Random(1));
+    disk.capacityBytes = 1000;
+    const log = await openOn(disk, { preallocatedBytes: 4096 });
+    await log.append([record('a')]);
+    expect(disk.contents(segmentPath(1))).toHaveLength(log.end.offset);
+    await log.close();
+  });
+
   it('gives up on a disk that hangs', async () => {
     const disk = new SimulatedDisk(new Random(1));
     const log = await openOn(disk, { stallTimeoutMs: 20 });

@@ -1,6 +1,6 @@
 import { inPlaceBytes } from '../base/files/direct_io.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { createSegment, type ActiveSegment } from './active_segment.ts';
+import { createSegment, preallocate, trim, type ActiveSegment } from './active_segment.ts';
 import type {
   AppendLog,
   AppendOptions,
@@ -174,8 +174,9 @@ export class Log implements AppendLog {
   }
 
   get segments(): readonly SegmentInfo[] {
-    // Only the active segment still grows, so the others need no copy.
-    return this.#files.list().with(-1, { ...this.#active.segment });
+    // Only the active segment still grows, so the others need no copy. On a full disk it may have its seal, but no
+    // successor, and so it can't be dropped yet.
+    return this.#files.list().with(-1, { ...this.#active.segment, sealed: false });
   }
 
   /**
@@ -336,6 +337,7 @@ export class Log implements AppendLog {
     try {
       if (this.failure === undefined && !this.#active.segment.sealed) {
         await this.#syncWritten();
+        if (this.#active.allocatedBytes !== undefined) await trim(this.#active);
         if (this.#unproven) await this.#writeAnchor({ defersSync: false });
       }
     } catch (error) {
@@ -398,6 +400,11 @@ export class Log implements AppendLog {
       const records = this.#recordsOf(group);
       const defersSync = group.every((append) => append.defersSync);
       const needsProof = !defersSync && this.#hasUnsyncedRecords;
+      const { preallocatedBytes: aheadBytes } = this.#options;
+      if (aheadBytes > 0) {
+        const groupBytes = records.reduce((sum, record) => sum + record.lengthBytes, 0);
+        await preallocate(this.#active, { groupBytes, aheadBytes });
+      }
       const all = await this.#commit(records, { defersSync });
       // Without a later record, recovery would take damage anywhere in this long range for a torn tail.
       if (needsProof) await this.#writeAnchor({ defersSync: true });
@@ -538,8 +545,7 @@ export class Log implements AppendLog {
       else await file.write(encoded.pieces, segment.sizeBytes);
     } catch (error) {
       if (!isNoSpace(error)) throw error;
-      await file.truncate(segment.sizeBytes);
-      await file.dataSync();
+      await trim(this.#active);
       throw new LogFullError('no space left', { cause: error });
     }
     segment.sizeBytes += encoded.lengthBytes;
@@ -572,6 +578,8 @@ export class Log implements AppendLog {
 
   async #rollNow(): Promise<void> {
     if (!this.#active.segment.sealed) {
+      // In a sealed segment, zeros would be damage.
+      if (this.#active.allocatedBytes !== undefined) await trim(this.#active);
       await this.#commit([prepareInternal(SEAL_PAYLOAD)]);
       this.#active.segment.sealed = true;
       void this.#summaries?.end(this.#active.segment.id, { isComplete: true });

@@ -34,6 +34,8 @@ export interface LogOptions {
   readonly maxUnsyncedBytes?: number;
   /** What `Log.seeks` answers. With `measure`, it is true until the disk has synced quickly. Default false. */
   readonly seeks?: boolean | 'measure';
+  /** Number of zeros by which the file grows ahead of small groups, which makes their syncs cheaper. Default 0. */
+  readonly preallocatedBytes?: number;
   /** Size from which a group is padded to a block boundary. Default 128 KiB. */
   readonly minPaddedBytes?: number;
   /** Time after which a call to the disk that hasn't returned fails the log. Default 60 s. */
@@ -63,6 +65,7 @@ export function withDefaults(options: LogOptions): Required<LogOptions> {
     maxGroupBytes: 16 * MIB,
     maxUnsyncedBytes: 32 * MIB,
     seeks: false,
+    preallocatedBytes: 0,
     minPaddedBytes: minDirectBytes,
     stallTimeoutMs: 60_000,
     maxUnreadablePlaces: Infinity,

@@ -75,6 +75,8 @@ interface RecoveredSegment {
 interface Place {
   readonly fileSystem: FileSystem;
   readonly directory: string;
+  /** See `LogOptions`. */
+  readonly preallocatedBytes?: number;
 }
 
 /** Returns the IDs of all existing segments, ascending. */
@@ -213,8 +215,10 @@ async function recoverOpen(
   const end = torn?.from ?? size;
   const cut: CutTail[] = [];
   if (torn !== undefined) {
-    const kept = await copyTorn(place, { file, segment, from: end, to: size });
-    cut.push({ segment, from: end, to: size, file: kept });
+    if (!(await isPreallocated(place, { file, from: end, to: size }))) {
+      const kept = await copyTorn(place, { file, segment, from: end, to: size });
+      cut.push({ segment, from: end, to: size, file: kept });
+    }
     await file.truncate(end);
   }
   const damaged = found.damaged.filter((range) => range.to <= end);
@@ -312,6 +316,18 @@ async function rewrite(file: File, range: { readonly from: number; readonly to: 
     await file.write([piece.subarray(0, count)], at);
   }
   return range.to - range.from;
+}
+
+/** Returns whether a tail is only space that no record has used. A copy of it would take room, and tell nothing. */
+async function isPreallocated(
+  { preallocatedBytes = 0 }: Place,
+  { file, from, to }: { readonly file: File; readonly from: number; readonly to: number },
+): Promise<boolean> {
+  // New zeros follow what is left of the previous ones.
+  if (to - from > 2 * preallocatedBytes) return false;
+  const target = Buffer.alloc(to - from);
+  await readAround(file, { target, position: from });
+  return target.every((byte) => byte === 0);
 }
 
 async function copyTorn(

@@ -60,6 +60,7 @@ type WholeOptions = Pick<
   Partial<Pick<OpenOptions, 'logger'>>;
 
 const defaultSegmentBytes = 32 * 1024 * 1024;
+const preallocatedLogBytes = 256 * 1024;
 /**
  * Maximum size of the data that waits to be written to the log. It is never reached, because Raft has lower limits. If the
  * log refused an append, the replica would stop.
@@ -124,11 +125,14 @@ export function onlyCopy(directory: string, reason: string, cause?: unknown): On
 async function openWhole(options: WholeOptions): Promise<ReplicaFiles> {
   const { directory, slot } = options;
   const identity = await loadIdentity(directory, slot);
+  const seeks = await seeksAt(directory);
   const log = await Log.open({
     directory: join(directory, 'log'),
     segmentSizeBytes: options.logSegmentBytes ?? defaultSegmentBytes,
     maxWaitingBytes: maxWaitingLogBytes,
-    seeks: await seeksAt(directory),
+    seeks,
+    // Where the kind of disk must be measured, cheap syncs could make a hard disk look like an SSD.
+    preallocatedBytes: seeks === true ? preallocatedLogBytes : 0,
     ...given({ fileSystem: options.fileSystem }),
   });
   const { storage, recovered } = await WalRaftStorage.open(log);

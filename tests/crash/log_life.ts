@@ -75,7 +75,8 @@ export const logSubject: Subject<Ledger> = {
   async live({ world, disk }, random) {
     let log: Log | undefined;
     try {
-      log = await openSimulatedLog(disk);
+      // `check` opens the log without this option, as older releases do.
+      log = await openSimulatedLog(disk, { preallocatedBytes: random.chance(0.4) ? 4096 : 0 });
       await work(log, world, random);
     } catch (error) {
       if (!isCrash(error) && !isDiskTrouble(error)) throw error;

@@ -5,13 +5,14 @@ import { MemoryIndex } from '../../../base/level/testing/memory_index.ts';
 import { DiskCrashedError, type SimulatedDisk } from '../../../base/files/testing/simulated_disk.ts';
 
 /** Opens a log on a disk that may crash. Its segments are so small that a short history has many of them. */
-export function openSimulatedLog(disk: SimulatedDisk): Promise<Log> {
+export function openSimulatedLog(disk: SimulatedDisk, { preallocatedBytes = 0 } = {}): Promise<Log> {
   return Log.open({
     directory: '/log',
     fileSystem: disk,
     segmentSizeBytes: 8192,
     minPaddedBytes: 2048,
     maxUnsyncedBytes: 3000,
+    preallocatedBytes,
     reserveBytes: 0,
   });
 }

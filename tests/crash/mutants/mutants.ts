@@ -95,10 +95,26 @@ export const mutants: readonly Mutant[] = [
     name: 'a group that found no space stays',
     bug: 'What was written of a group that found no space is not cut off.',
     file: 'wal/log.ts',
-    find: `      await file.truncate(segment.sizeBytes);
-      await file.dataSync();
+    find: `      await trim(this.#active);
       throw`,
     replace: `      throw`,
+    only: 'log',
+  },
+  {
+    name: 'zeros stay after a seal',
+    bug: 'A segment is sealed with the zeros that were written ahead, which then count as damage.',
+    file: 'wal/log.ts',
+    find: `would be damage.
+      if (this.#active.allocatedBytes !== undefined) await trim(this.#active);`,
+    replace: `would be damage.`,
+    only: 'log',
+  },
+  {
+    name: 'zeros overwrite records',
+    bug: 'After a large group has passed the zeros, the next zeros begin where the old ones ended.',
+    file: 'wal/active_segment.ts',
+    find: `Math.max(segment.sizeBytes, allocatedBytes)`,
+    replace: `allocatedBytes || segment.sizeBytes`,
     only: 'log',
   },
   {
