@@ -84,8 +84,12 @@ const maxUncommittedBytes = 32 * 1024 * 1024;
 const maxProposingWrites = 2;
 /** Maximum number of committed entries that a follower collects before it applies them. */
 const maxDelayedEntries = 64;
-/** Number of ticks for which the state on a hard disk holds applied entries in memory. */
-const holdTicks = 40;
+/**
+ * Number of ticks for which the state on a hard disk holds applied entries in memory: at most, and after the last one.
+ * The log learns that an entry is committed only with the next entry. Until then, only the state can tell a restarted
+ * replica so, and it needs that to notice a majority that lacks the entry.
+ */
+const holdTicks = { most: 40, quiet: 4 };
 
 /**
  * Number of election timeouts after which an unfinished log write counts as stuck. A leader then resigns: its heartbeats
@@ -127,7 +131,8 @@ export class RaftDriver {
   #postponed = 0;
   /** Whether there was a tick since the last run of `#pump`. */
   #ticked = false;
-  #ticksUntilFlush = 0;
+  /** Ticks since the first and the last entry that the state holds in memory. */
+  #held: { sinceFirst: number; sinceLast: number } | undefined;
   #failure: ReplicaFailedError | undefined;
   #closed = false;
   #stopTicks: (() => void) | undefined;
@@ -280,10 +285,17 @@ export class RaftDriver {
     this.#proposals.expire(nowMs);
     this.#reads.expire(nowMs);
     this.#ticked = true;
-    if (this.#ticksUntilFlush > 0 && --this.#ticksUntilFlush === 0)
-      this.#options.state.flush?.().catch((error: unknown) => this.#fail(error));
+    this.#flushIfDue();
     this.#catchUps.tick();
     this.#planPump();
+  }
+
+  #flushIfDue(): void {
+    const held = this.#held;
+    if (held === undefined || (++held.sinceFirst < holdTicks.most && ++held.sinceLast < holdTicks.quiet))
+      return;
+    this.#held = undefined;
+    this.#options.state.flush?.().catch((error: unknown) => this.#fail(error));
   }
 
   /** Gives up leadership, and stays away from elections, while the log's disk doesn't finish a write. */
@@ -439,7 +451,7 @@ export class RaftDriver {
     await this.#options.state.apply(entries, (entry, outcome) => this.#proposals.settle(entry, outcome), {
       mayHold,
     });
-    if (mayHold) this.#ticksUntilFlush ||= holdTicks;
+    if (mayHold) this.#held = { sinceFirst: this.#held?.sinceFirst ?? 0, sinceLast: 0 };
     const last = entries.at(-1);
     if (last === undefined || this.#failure !== undefined) return;
     this.#core.applied(last.index);

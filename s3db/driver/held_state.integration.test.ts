@@ -55,6 +55,20 @@ describe('a replica on a hard disk', () => {
     await expect.poll(() => batches.mock.calls.length, { timeout: 20_000 }).toBe(1);
   });
 
+  it('writes its state soon after the last entry, and rarely while entries keep coming', async () => {
+    const { cluster } = await start();
+    const flushes = vi.spyOn(cluster.get(1n).state, 'flush');
+    const tick = cluster.ticks.get(1n)!;
+    for (let at = 0; at < 50; at++) {
+      await cluster.write(1n, put('a'));
+      await cluster.read(1n, 'a');
+      tick();
+    }
+    expect(flushes).toHaveBeenCalledTimes(1);
+    for (let at = 0; at < 3; at++) tick();
+    expect(flushes).toHaveBeenCalledTimes(2);
+  });
+
   it('writes what it holds before a scan or a condition on those rows, and before a backup', async () => {
     const { cluster, batches } = await start();
     const { state } = cluster.get(1n);

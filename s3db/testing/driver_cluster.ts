@@ -43,6 +43,8 @@ export class DriverCluster {
   readonly sent: Message[] = [];
   readonly directory: string;
   readonly #options: ClusterOptions;
+  /** Gives a replica one tick, also while its time is stopped. */
+  readonly ticks = new Map<ReplicaId, () => void>();
   /** Replicas that currently receive no ticks. */
   readonly #timeless = new Set<ReplicaId>();
   /** Writes to the logs that are under way, the oldest first. */
@@ -93,10 +95,12 @@ export class DriverCluster {
       network: this.#network(id),
       clock: {
         ...nodeClock,
-        every: (intervalMs, tick) =>
-          nodeClock.every(intervalMs, () => {
+        every: (intervalMs, tick) => {
+          this.ticks.set(id, tick);
+          return nodeClock.every(intervalMs, () => {
             if (!this.#timeless.has(id) && !this.#isDiskSlow()) tick();
-          }),
+          });
+        },
       },
       random: Math.random,
       timing,
