@@ -112,7 +112,7 @@ export class LogWalk {
     shift.onUsefulMs?.(clock.monotonicMs() - startMs);
     const due = this.#batches.dueOf(rows.flat()).filter((repair) => isInRound(round, repair));
     const before = this.#batches.counts.repaired;
-    const isDone = (await this.#batches.repair(due, { ...shift, overlaps: true })) !== undefined;
+    const isDone = (await this.#batches.repair(due, { ...shift, isInLogOrder: true })) !== undefined;
     this.#tally.repairs += this.#batches.counts.repaired - before;
     if (isDone) {
       this.#tally.lookups += page.length;

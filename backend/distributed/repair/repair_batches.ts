@@ -38,14 +38,19 @@ export interface Shift {
   /** Called with time that was spent on repairs which succeeded. */
   readonly onUsefulMs?: (ms: number) => void;
   /**
-   * Whether a batch of large contents runs beside the next one. Otherwise hard disks would rest at the end of each batch,
-   * and its few contents would load them unevenly. Default false.
+   * Whether the repairs lie in this order on hard disks. A batch of large contents then runs beside the next one: otherwise
+   * the disks would rest at the end of each batch, and its few contents would load them unevenly. Default false.
    */
-  readonly overlaps?: boolean;
+  readonly isInLogOrder?: boolean;
 }
 
 /** Maximum number of running batches. Unless two overlap, all but one are left from outdated passes. */
 const maxRunning = 3;
+/**
+ * Share of a full batch that clients can't take away on hard disks. A smaller batch needs the same seeks and syncs, so it
+ * would delay them almost as much, and a rebuild would take months.
+ */
+const leastShareInLogOrder = 1 / 4;
 /** Mean size from which the contents of a batch are mostly streamed, so that a second batch needs little memory. */
 const streamedBytes = maxBatchBytes / 2;
 
@@ -95,6 +100,7 @@ export class RepairBatches {
   async repair(repairs: readonly DueRepair[], shift: Shift): Promise<number | undefined> {
     const running = [...this.#running.values()];
     const left = repairs.filter(({ row }) => !running.some((names) => names.has(byteString(row.key))));
+    const isInLogOrder = shift.isInLogOrder === true;
     let waiting = 0;
     const begun: Promise<number>[] = [];
     while (left.length > 0) {
@@ -103,11 +109,11 @@ export class RepairBatches {
         await unlessAborted(Promise.all(begun), shift.outdated);
         return undefined;
       }
-      const batch = this.#sizer.take(left);
+      const batch = this.#sizer.take(left, { leastShare: isInLogOrder ? leastShareInLogOrder : 0 });
       const work = this.#repairBatch(batch, shift).finally(() => this.#running.delete(work));
       this.#running.set(work, new Set(batch.map(({ row }) => byteString(row.key))));
       begun.push(work);
-      const staysOpen = shift.overlaps === true && left.length > 0 && this.#mayOverlap(batch);
+      const staysOpen = isInLogOrder && left.length > 0 && this.#mayOverlap(batch);
       for (const awaited of begun.splice(0, begun.length - Number(staysOpen))) {
         const stayed = await unlessAborted(awaited, shift.outdated);
         if (stayed === undefined || shift.signal.aborted) return undefined;

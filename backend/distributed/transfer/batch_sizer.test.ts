@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { Job } from '../../../base/async/job.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import { BatchSizer, moveLimits, repairLimits } from './batch_sizer.ts';
 
@@ -27,4 +28,17 @@ it('lets batches of repairs grow only by what was repaired', () => {
     return batches.take([...queue]).length;
   });
   expect(sizes).toEqual([4, 8, 16, 16, 5]);
+});
+
+it('keeps a share of a batch while its job yields to clients', () => {
+  const job = new Job({ name: 'repair', scope: 'store', unit: 'objects', pauseRisk: '' });
+  vi.spyOn(job, 'atOnce').mockImplementation((most) => Math.ceil(most / 64));
+  const batches = new BatchSizer({ ...repairLimits, clock: new ManualClock(), job });
+  const queue = Array.from({ length: 100 }, () => ({ bytes: 2 ** 20 }));
+  const sizes = [1 / 4, 1 / 4, 1 / 4, 1 / 4, 0].map((leastShare) => {
+    const count = batches.take(queue, { leastShare }).length;
+    batches.record({ count, done: count, ms: 2500 });
+    return count;
+  });
+  expect(sizes).toEqual([4, 8, 16, 16, 1]);
 });

@@ -3,6 +3,8 @@ import type { Clock } from '../../../base/time/clock.ts';
 
 /** A batch has this many objects however large they are, so that large ones are worked on in parallel too. */
 const leastAtOnce = 4;
+/** A batch can meet several rests for clients. One that takes longer than these is slow by itself. */
+const longestRestsMs = 6000;
 
 /** The rebuilding of a lost node waits for the end of a batch of moves. */
 export const moveLimits = { atOnce: 1000, batchBytes: 256 * 1024 ** 2, batchMs: 2000, growth: 4 };
@@ -24,6 +26,7 @@ interface BatchSizerOptions {
 export class BatchSizer {
   readonly #options: BatchSizerOptions;
   #atOnce = leastAtOnce;
+  #lastDone = 0;
 
   constructor(options: BatchSizerOptions) {
     this.#options = options;
@@ -42,11 +45,17 @@ export class BatchSizer {
     return result;
   }
 
-  /** Removes the next batch from the front of the queue. */
-  take<Item extends { readonly bytes: number }>(queue: Item[]): Item[] {
-    const { job, atOnce, batchBytes } = this.#options;
-    const admitted = (size: number): number => job?.atOnce(size) ?? size;
-    const most = Math.min(this.#atOnce, admitted(atOnce));
+  /**
+   * Removes the next batch from the front of the queue.
+   * @param options.leastShare share of the limits up to which batches grow even if the job has to yield, and its rests make
+   * them slow
+   */
+  take<Item extends { readonly bytes: number }>(queue: Item[], { leastShare = 0 } = {}): Item[] {
+    const { job, atOnce, batchBytes, growth } = this.#options;
+    const admitted = (size: number): number =>
+      Math.max(job?.atOnce(size) ?? size, Math.ceil(size * leastShare));
+    const untimed = Math.min(this.#lastDone * growth, atOnce * leastShare);
+    const most = Math.min(Math.max(this.#atOnce, untimed), admitted(atOnce));
     const [least, mostBytes] = [admitted(leastAtOnce), admitted(batchBytes)];
     let total = 0;
     const end = queue.findIndex(
@@ -58,6 +67,7 @@ export class BatchSizer {
   /** Adapts the size to a batch that has ended. Only its objects that are `done` let batches grow. */
   record({ count, done, ms }: { readonly count: number; readonly done: number; readonly ms: number }): void {
     const { batchMs, growth } = this.#options;
+    this.#lastDone = ms > longestRestsMs + batchMs ? 0 : done;
     const factor = Math.min(batchMs / ms, growth);
     if (ms > 2 * batchMs) this.#atOnce = Math.max(Math.floor(count * factor), leastAtOnce);
     else this.#atOnce = Math.max(Math.floor(done * factor), this.#atOnce);

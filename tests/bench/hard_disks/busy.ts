@@ -42,6 +42,8 @@ const rebuild: Job = {
   start: replaceDisk,
   work: async () => (await Metrics.read()).sum('s3d_job_work_total{name="repair"'),
   unit: 'objects',
+  // Until the loss is found, only what clients have read is repaired.
+  mostMs: 120_000,
 };
 
 const scrub: Job = {
