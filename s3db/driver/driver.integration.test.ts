@@ -335,30 +335,37 @@ describe('RaftDriver', () => {
     expect(await cluster.write(leader, put('a', '2'))).toMatchObject({ kind: 'applied' });
   });
 
-  it('gives up leadership while its disk hangs, and takes part again afterwards', async () => {
-    cluster = await DriverCluster.start(3);
-    const victim = await cluster.leader();
-    const { storage, driver } = cluster.get(victim);
-    const append = storage.append.bind(storage);
-    const hanging = Promise.withResolvers<undefined>();
-    vi.spyOn(storage, 'append').mockImplementation(async (batch) => {
-      await hanging.promise;
-      return append(batch);
-    });
-    const write = cluster.write(victim, put('a', '1'), { timeoutMs: 30_000 });
-    await expect(write).rejects.toThrow(LeadershipLostError);
-    const others = cluster.ids.filter((id) => id !== victim);
-    const leader = await cluster.leader(others);
-    expect(await cluster.write(leader, put('a', '2'))).toMatchObject({ kind: 'applied' });
-    // The replica with the hanging disk must not depose the new leader, however long that takes.
-    const { term } = cluster.get(leader).driver.status();
-    await until('many election timeouts passed', elapsed(1000));
-    expect(cluster.get(leader).driver.status()).toMatchObject({ role: 'leader', term });
-    hanging.resolve(undefined);
-    await until('it follows again', () => driver.status().leader === leader);
-    expect(await cluster.read(victim, 'a')).toBe('2');
-    expect((await cluster.digests()).size).toBe(1);
-  });
+  it.each(['an SSD', 'a hard disk'])(
+    'gives up leadership while %s hangs, and takes part again afterwards',
+    async (kind) => {
+      cluster = await DriverCluster.start(3, { seeks: kind === 'a hard disk' });
+      const victim = await cluster.leader();
+      const { storage, driver } = cluster.get(victim);
+      const append = storage.append.bind(storage);
+      const hanging = Promise.withResolvers<undefined>();
+      vi.spyOn(storage, 'append').mockImplementation(async (batch) => {
+        await hanging.promise;
+        return append(batch);
+      });
+      const write = cluster.write(victim, put('a', '1'), { timeoutMs: 30_000 });
+      const sentBefore = cluster.sent.length;
+      await expect(write).rejects.toThrow(LeadershipLostError);
+      // Each of two followers gets at most five heartbeats in an election timeout, so this counts the leader's patience.
+      const heartbeats = cluster.sent.slice(sentBefore).filter(({ type }) => type === 'heartbeat').length;
+      expect(heartbeats > 25).toBe(kind === 'a hard disk');
+      const others = cluster.ids.filter((id) => id !== victim);
+      const leader = await cluster.leader(others);
+      expect(await cluster.write(leader, put('a', '2'))).toMatchObject({ kind: 'applied' });
+      // The replica with the hanging disk must not depose the new leader, however long that takes.
+      const { term } = cluster.get(leader).driver.status();
+      await until('many election timeouts passed', elapsed(1000));
+      expect(cluster.get(leader).driver.status()).toMatchObject({ role: 'leader', term });
+      hanging.resolve(undefined);
+      await until('it follows again', () => driver.status().leader === leader);
+      expect(await cluster.read(victim, 'a')).toBe('2');
+      expect((await cluster.digests()).size).toBe(1);
+    },
+  );
 
   it('refuses what waits at its deadline, and says whether it may yet be applied', async () => {
     cluster = await DriverCluster.start(3);

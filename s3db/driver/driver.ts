@@ -93,9 +93,10 @@ const holdTicks = { most: 40, quiet: 4 };
 
 /**
  * Number of election timeouts after which an unfinished log write counts as stuck. A leader then resigns: its heartbeats
- * would keep the others from electing a leader that can write.
+ * would keep the others from electing a leader that can write. A busy hard disk can need 1.5 s for a write. With more
+ * than three timeouts, requests would give up before there is a new leader.
  */
-const stuckWriteElections = 2;
+const stuckWriteElections = { usual: 2, hardDisk: 3 };
 /** Number of election timeouts in which a follower must store the entries of one message that it is sent from the disk. */
 const catchUpElections = 8;
 
@@ -302,7 +303,8 @@ export class RaftDriver {
   #checkWrites(): void {
     const { electionTicks } = this.#options.timing ?? defaultTiming;
     for (const write of this.#writes) write.ticks++;
-    const isStuck = (this.#writes[0]?.ticks ?? 0) > stuckWriteElections * electionTicks;
+    const elections = stuckWriteElections[this.#options.storage.seeks === true ? 'hardDisk' : 'usual'];
+    const isStuck = (this.#writes[0]?.ticks ?? 0) > elections * electionTicks;
     this.#core.holdElections(isStuck);
     if (isStuck) this.#core.resign();
   }
