@@ -89,7 +89,7 @@ const maxDelayedEntries = 64;
  * The log learns that an entry is committed only with the next entry. Until then, only the state can tell a restarted
  * replica so, and it needs that to notice a majority that lacks the entry.
  */
-const holdTicks = { most: 40, quiet: 4 };
+const holdTicks = { most: 40, quiet: 10 };
 
 /**
  * Number of election timeouts after which an unfinished log write counts as stuck. A leader then resigns: its heartbeats

@@ -65,7 +65,7 @@ describe('a replica on a hard disk', () => {
       tick();
     }
     expect(flushes).toHaveBeenCalledTimes(1);
-    for (let at = 0; at < 3; at++) tick();
+    for (let at = 0; at < 9; at++) tick();
     expect(flushes).toHaveBeenCalledTimes(2);
   });
 
