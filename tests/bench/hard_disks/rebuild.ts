@@ -1,5 +1,6 @@
 /** The rebuild of a disk that was replaced by an empty one, without clients. */
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { print } from '../print.ts';
 import { cpuSeconds } from '../process_cpu.ts';
@@ -14,6 +15,8 @@ const checkedObjects = 8;
 interface Sample {
   readonly seconds: number;
   readonly cpuSeconds: number;
+  /** Time in which the cores of the machine had nothing to run, added up. */
+  readonly idleSeconds: number;
   readonly disks: readonly Counters[];
 }
 
@@ -67,7 +70,8 @@ async function sampleDuring(store: Store, work: Promise<void>): Promise<Sample[]
   const ended = work.then(() => true);
   const sample = async (): Promise<void> => {
     const disks = await store.disks.counters();
-    samples.push({ seconds: performance.now() / 1000, disks, cpuSeconds: await cpuSeconds([store.pid]) });
+    const times = { cpuSeconds: await cpuSeconds([store.pid]), idleSeconds: await idleSeconds() };
+    samples.push({ seconds: performance.now() / 1000, disks, ...times });
   };
   do await sample();
   while (!(await Promise.race([ended, sleep(sampleMs, false)])));
@@ -93,7 +97,8 @@ function report(samples: readonly Sample[], objects: number): void {
     print(
       `  ${name}: ${seconds.toFixed(1)} s, ${(bytesWritten / 1e6).toFixed(0)} MB/s onto the new disk, ` +
         `${percent(bytesWritten / modelBytesPerSecond)} of its speed; ` +
-        `the server uses ${percent((to.cpuSeconds - from.cpuSeconds) / seconds)} of a core; ` +
+        `the server uses ${percent((to.cpuSeconds - from.cpuSeconds) / seconds)} of a core, ` +
+        `and ${percent((to.idleSeconds - from.idleSeconds) / seconds)} of one is idle; ` +
         `the new disk is ${percent(busySeconds)} busy, the busiest other one ${percent(Math.max(...others) / seconds)}`,
     );
   }
@@ -107,6 +112,11 @@ function report(samples: readonly Sample[], objects: number): void {
   const others = workBetween([first.disks.slice(0, -1), last.disks.slice(0, -1)], objects);
   print(`  each object, new disk:    ${describeWork(newDisk(first, last, objects))}`);
   print(`  each object, other disks: ${describeWork(others)}`);
+}
+
+async function idleSeconds(): Promise<number> {
+  const [, , , , idle, waitingForDisks] = (await readFile('/proc/stat', 'utf8')).split(/\s+/, 6);
+  return (Number(idle) + Number(waitingForDisks)) / 100;
 }
 
 function percent(share: number): string {
