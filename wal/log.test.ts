@@ -360,7 +360,7 @@ describe('failing disks', () => {
 
   it('writes small groups over zeros, of which a seal, a close and a crash leave nothing', async () => {
     const disk = new SimulatedDisk(new Random(1));
-    const options = { preallocatedBytes: 4096 };
+    const options = { seeks: true, preallocatedBytes: 4096 };
     const log = await openOn(disk, options);
     await log.append([record('a')]);
     const size = disk.contents(segmentPath(1)).length;
@@ -371,7 +371,7 @@ describe('failing disks', () => {
     await log.append([record('c')]);
 
     const next = disk.afterProcessEnd();
-    const reopened = await openOn(next, options);
+    const reopened = await openOn(next, { ...options, seeks: 'measure' });
     expect(reopened.recovery).toMatchObject({ cut: [], damaged: [] });
     await reopened.append([record('d')]);
     await reopened.close();
@@ -380,10 +380,26 @@ describe('failing disks', () => {
     expect(keys(await collect(withoutOption.scan()))).toEqual(['a', 'b', 'c', 'd']);
   });
 
+  it.each([
+    ['keeps all records if only unused zeros', 8192, 32],
+    ['reports the cut if its last records', 4096, 16],
+  ])('%s are unreadable', async (_, from, kept) => {
+    const disk = new SimulatedDisk(new Random(1));
+    const options = { seeks: true, preallocatedBytes: 16_384 };
+    const log = await openOn(disk, options);
+    for (let at = 0; at < 32; at += 1) await log.append([record('r', Buffer.alloc(199, 1))]);
+    expect(log.end.offset).toBe(8000);
+    const next = disk.afterProcessEnd();
+    next.makeUnreadable(segmentPath(1), { from, to: from + 4096 });
+    const reopened = await openOn(next, options);
+    expect(await collect(reopened.scan())).toHaveLength(kept);
+    expect(reopened.recovery.cut).toHaveLength(1);
+  });
+
   it('takes a small group for which there is room, though not for the zeros', async () => {
     const disk = new SimulatedDisk(new Random(1));
     disk.capacityBytes = 1000;
-    const log = await openOn(disk, { preallocatedBytes: 4096 });
+    const log = await openOn(disk, { seeks: true, preallocatedBytes: 4096 });
     await log.append([record('a')]);
     expect(disk.contents(segmentPath(1))).toHaveLength(log.end.offset);
     await log.close();

@@ -400,8 +400,9 @@ export class Log implements AppendLog {
       const records = this.#recordsOf(group);
       const defersSync = group.every((append) => append.defersSync);
       const needsProof = !defersSync && this.#hasUnsyncedRecords;
-      const { preallocatedBytes: aheadBytes } = this.#options;
-      if (aheadBytes > 0) {
+      const { preallocatedBytes: aheadBytes, seeks } = this.#options;
+      // Where the kind of disk must be measured, cheap syncs could make a hard disk look like an SSD.
+      if (aheadBytes > 0 && seeks === true) {
         const groupBytes = records.reduce((sum, record) => sum + record.lengthBytes, 0);
         await preallocate(this.#active, { groupBytes, aheadBytes });
       }

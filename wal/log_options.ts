@@ -34,7 +34,7 @@ export interface LogOptions {
   readonly maxUnsyncedBytes?: number;
   /** What `Log.seeks` answers. With `measure`, it is true until the disk has synced quickly. Default false. */
   readonly seeks?: boolean | 'measure';
-  /** Number of zeros by which the file grows ahead of small groups, which makes their syncs cheaper. Default 0. */
+  /** Number of zeros by which the file grows ahead of small groups if `seeks` is true, for cheaper syncs. Default 0. */
   readonly preallocatedBytes?: number;
   /** Size from which a group is padded to a block boundary. Default 128 KiB. */
   readonly minPaddedBytes?: number;

@@ -1,6 +1,6 @@
 import { LogDamagedError } from './errors.ts';
 import { readSmallFile, writeFileDurably, type File, type FileSystem } from '../base/files/file_system.ts';
-import { isNoSpace } from '../base/system_errors.ts';
+import { hasCode, isNoSpace } from '../base/system_errors.ts';
 import {
   createIdentity,
   decodeLogIdFile,
@@ -326,7 +326,13 @@ async function isPreallocated(
   // New zeros follow what is left of the previous ones.
   if (to - from > 2 * preallocatedBytes) return false;
   const target = Buffer.alloc(to - from);
-  await readAround(file, { target, position: from });
+  try {
+    await file.read(target, from);
+  } catch (error) {
+    // What can't be read may have been records.
+    if (hasCode(error, 'EIO')) return false;
+    throw error;
+  }
   return target.every((byte) => byte === 0);
 }
 

@@ -251,8 +251,9 @@ export async function readAround(
     if (!hasCode(error, 'EIO')) throw error;
   }
   let end = 0;
-  for (let at = 0; at < target.length; at += UNREADABLE_STEP_BYTES) {
-    const piece = target.subarray(at, at + UNREADABLE_STEP_BYTES);
+  for (let at = 0; at < target.length; at = end) {
+    // A step across the border of a bad page would also give up a part of the good one.
+    const piece = target.subarray(at, at + UNREADABLE_STEP_BYTES - ((position + at) % UNREADABLE_STEP_BYTES));
     try {
       const count = await file.read(piece, position + at);
       end = at + count;

@@ -125,14 +125,12 @@ export function onlyCopy(directory: string, reason: string, cause?: unknown): On
 async function openWhole(options: WholeOptions): Promise<ReplicaFiles> {
   const { directory, slot } = options;
   const identity = await loadIdentity(directory, slot);
-  const seeks = await seeksAt(directory);
   const log = await Log.open({
     directory: join(directory, 'log'),
     segmentSizeBytes: options.logSegmentBytes ?? defaultSegmentBytes,
     maxWaitingBytes: maxWaitingLogBytes,
-    seeks,
-    // Where the kind of disk must be measured, cheap syncs could make a hard disk look like an SSD.
-    preallocatedBytes: seeks === true ? preallocatedLogBytes : 0,
+    seeks: await seeksAt(directory),
+    preallocatedBytes: preallocatedLogBytes,
     ...given({ fileSystem: options.fileSystem }),
   });
   const { storage, recovered } = await WalRaftStorage.open(log);

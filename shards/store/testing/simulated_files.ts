@@ -12,6 +12,7 @@ export function openSimulatedLog(disk: SimulatedDisk, { preallocatedBytes = 0 } 
     segmentSizeBytes: 8192,
     minPaddedBytes: 2048,
     maxUnsyncedBytes: 3000,
+    seeks: true,
     preallocatedBytes,
     reserveBytes: 0,
   });
