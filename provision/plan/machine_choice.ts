@@ -78,18 +78,32 @@ export function allDisks({ disks, dbDisks }: Pick<MachineChoice, 'disks' | 'dbDi
 interface MachineTolerance {
   readonly disksForReads: number;
   readonly disksForWrites: number;
-  /** Disks that may be lost without the loss of an object, although the databases may have to be recovered. */
+  /** Disks that may be lost without the loss of an object or of an acknowledged change of the metadata. */
   readonly disks: number;
+  /** Disks that may be lost without the loss of an object, although the databases may have to be recovered. */
+  readonly disksWithoutLoss: number;
 }
 
 export function machineTolerance({ disks, dbDisks, code }: MachineChoice): MachineTolerance {
-  const disksForReads = Math.min(code.parity, Math.floor((dbDisks.length - 1) / 2));
+  // In a trial, folders stand for disks, and a warning says so.
+  const isTrial = new Set([...disks, ...dbDisks].map(({ device }) => device)).size === 1;
+  /** Returns how many of the disks with most folders may fail, if `spare` folders may. */
+  const mayFail = (folders: readonly LocalDisk[], spare: number): number => {
+    const groups = Map.groupBy(folders, ({ device, path }) => (isTrial ? path : device)).values();
+    let lost = 0;
+    return Array.from(groups, ({ length }) => length)
+      .sort((a, b) => b - a)
+      .filter((count) => (lost += count) <= spare).length;
+  };
+  const disksWithoutLoss = mayFail(disks, code.parity);
+  const disksForReads = Math.min(disksWithoutLoss, mayFail(dbDisks, Math.floor((dbDisks.length - 1) / 2)));
   return {
     disksForReads,
     // A write needs data + 1 nodes.
-    disksForWrites: Math.min(disksForReads, Math.max(disks.length - code.data - 1, 0)),
+    disksForWrites: Math.min(disksForReads, mayFail(disks, disks.length - code.data - 1)),
     // An acknowledged change may be only on a majority of the replicas.
-    disks: Math.min(code.parity, Math.floor(dbDisks.length / 2)),
+    disks: Math.min(disksWithoutLoss, mayFail(dbDisks, Math.floor(dbDisks.length / 2))),
+    disksWithoutLoss,
   };
 }
 
@@ -98,12 +112,12 @@ export function failureLines(plan: MachineChoice): string[] {
   const { code, dbDisks } = plan;
   if (code.parity === 0)
     return ['Each object is on one disk only: if that disk is lost, all objects are lost.'];
-  const { disksForReads } = machineTolerance(plan);
+  const { disksForReads, disksWithoutLoss } = machineTolerance(plan);
   const canMove = disksForReads > 0 && allDisks(plan).length > dbDisks.length;
   return [
-    `Disks that may fail at once: ${disksForReads} without a stop, ${code.parity} without a loss.`,
+    `Disks that may fail at once: ${disksForReads} without a stop, ${disksWithoutLoss} without a loss.`,
     ...stopLines(plan),
-    ...(code.parity > disksForReads
+    ...(disksWithoutLoss > disksForReads
       ? ['After a stop, s3d recover brings back all but the last seconds.']
       : []),
     ...(canMove
@@ -114,8 +128,10 @@ export function failureLines(plan: MachineChoice): string[] {
 
 function stopLines(plan: MachineChoice): string[] {
   const { disksForReads, disksForWrites, disks } = machineTolerance(plan);
-  if (disks === 0)
+  if (plan.dbDisks.length === 1)
     return [`The only database is on ${plan.dbDisks[0]?.path}: if that disk fails, the store stops.`];
+  if (disks === 0 || (disksForReads === 0 && plan.dbDisks.length > 2))
+    return ['Some of the folders are on the same disk: if that disk fails, the store stops.'];
   if (disksForReads === 0) {
     return [
       'If one of the two disks with a database fails, reads and writes stop. With three (-db-disks), reads go on.',

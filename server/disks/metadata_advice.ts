@@ -47,6 +47,6 @@ export function adviceAtStart(config: Config, roles: Roles): Promise<string | un
   return metadataAdvice({
     metadata: roles.dbs.map(({ path }) => mountPointOf(dirname(path))),
     others: roles.nodes.map(({ path }) => mountPointOf(path)),
-    remedy: "a new store keeps it on its first three folders, or on those that 's3d init -db-disks' names",
+    remedy: "a store that 's3d init -db-disks' makes can keep it on three SSDs that hold no objects",
   });
 }

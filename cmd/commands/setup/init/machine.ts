@@ -96,7 +96,9 @@ export async function reportMachine(
   const advice = await metadataAdvice({
     metadata: paths(dbDisks),
     others: [...paths(disks), basePath],
-    remedy: 'remove what init made, and run it again with -db-disks',
+    remedy:
+      `if you have three SSDs, remove ${file}, ${basePath} and the folders db and shards on the disks, ` +
+      'and run init again with -db-disks; with only one, the store would stop when that SSD fails',
   });
   if (advice !== undefined) warnings.push(advice);
   const text = [
@@ -131,7 +133,7 @@ export async function reportMachine(
       disks_for_reads: tolerance.disksForReads,
       disks_for_writes: tolerance.disksForWrites,
       disks: tolerance.disks,
-      disks_without_loss: code.parity,
+      disks_without_loss: tolerance.disksWithoutLoss,
     },
     warnings,
     start,
