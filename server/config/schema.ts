@@ -12,6 +12,7 @@ import {
   backgroundRate,
   duration,
   durationFrom,
+  sleepAfter,
   rate,
   rateFrom,
   sizeOrZero,
@@ -244,8 +245,7 @@ export const configSchema = z.strictObject({
     .strictObject({
       offered: z.array(name).max(256).default([]).describe('Mount points that the console may add as disks'),
       keep_code: z.boolean().default(false).describe('Whether the code stays when disks or hosts are added'),
-      // Routine work that comes every five minutes would keep the disks awake during a longer time.
-      sleep_after: durationFrom('1s', '3m')
+      sleep_after: sleepAfter
         .optional()
         .describe('Idle time after which a single machine leaves its disks alone. Default: never'),
       parity: z

@@ -63,6 +63,9 @@ export const durationFrom = (least: string, most: string) =>
     `expected a duration from "${least}" to "${most}"`,
   );
 
+/** Routine work that comes every five minutes would keep the disks awake during a longer time. */
+export const sleepAfter = durationFrom('1s', '3m');
+
 export const rateFrom = (least: string) =>
   rate.refine(
     (value) => rateOr(value, Infinity) >= Number(parseBytes(least)),

@@ -29,6 +29,15 @@ test('a flag goes before the name with S3D_, and that before the one with MINIO_
   expect(read({ MINIO_BROWSER: 'off' }).consoleAddress.host).toBe('127.0.0.1');
 });
 
+test.each(['60', 'never', '10m'])(
+  'the refusal of S3D_SLEEP_AFTER=%s names the variable and its range',
+  (value) => {
+    expect(() => read({ S3D_SLEEP_AFTER: value })).toThrow(
+      `S3D_SLEEP_AFTER: '${value}' is no duration from 1s to 3m`,
+    );
+  },
+);
+
 test("the times for stale uploads are durations of Go, and 0 is MinIO's default", () => {
   expect(
     read({ MINIO_API_STALE_UPLOADS_EXPIRY: '0s', MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL: '1h0.5m1ms' }),

@@ -3,6 +3,7 @@ import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parseAddress } from '../../../base/http/address.ts';
+import type { Tables } from '../../../provision/plan/config_tables.ts';
 import { refusal } from '../../../provision/plan/lists.ts';
 import { ownFolder } from '../../../provision/plan/store_plan.ts';
 import {
@@ -16,6 +17,7 @@ import type { Given } from '../../../provision/volumes/given.ts';
 import type { ListenAddress, VolumeSettings } from '../../../provision/volumes/settings.ts';
 import { parseVolumes, type Volumes } from '../../../provision/volumes/volumes.ts';
 import { expandText } from '../../../server/config/ranges.ts';
+import { sleepAfter } from '../../../server/config/units.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { isNamedMinio } from '../../cli/minio_name.ts';
@@ -59,8 +61,7 @@ export function readSettings(line: Line, stored: Readonly<Record<string, string>
   const ofEnvironment = Variables.withoutFile(line.env);
   const extraFile = variables.get('EXTRA_CONFIG');
   const ofExtraFile = readExtraConfig(extraFile);
-  const sleepAfter = variables.get('SLEEP_AFTER');
-  const ofSleep = sleepAfter && { disks: { sleep_after: sleepAfter.value } };
+  const ofSleep = parseSleepAfter(variables.get('SLEEP_AFTER'));
   const certificates = readCertificates(certsDir, { variables, notices, home: line.env['HOME'] });
   const settings = {
     volumes: readVolumes(line.args, { variables, notices }),
@@ -227,4 +228,11 @@ function readMasterKey(variables: Variables): ServerSettings['masterKey'] {
   if (id === undefined || key === undefined)
     throw new UsageError(`${given.name} must be NAME:KEY, with 32 bytes in Base64 as the key`);
   return { id, key, encryptsAll };
+}
+
+function parseSleepAfter(given: Given | undefined): Tables {
+  if (given === undefined) return {};
+  if (!sleepAfter.safeParse(given.value).success)
+    throw new UsageError(`${given.name}: '${given.value}' is no duration from 1s to 3m, such as 90s`);
+  return { disks: { sleep_after: given.value } };
 }
