@@ -135,7 +135,8 @@ test.skipIf(!canMountDisks)(
     await server.start(['d1']);
     await check(server.client());
     await expect.poll(() => contentFiles(server.path('d1/.s3d.sys')), patience).toEqual([]);
-    await server.client().createBucket({ Bucket: 'new' });
+    // Until the database on the full disk has handed its leadership to a new one, only deletions are accepted.
+    await expect.poll(() => server.client().createBucket({ Bucket: 'new' }), patience).toBeDefined();
     await server.client().putObject({ Bucket: 'new', Key: 'key', Body: randomBytes(100_000) });
     await first!.empty();
     await untilProtected(server);
