@@ -149,7 +149,11 @@ beforeAll(async () => {
   options = {
     console: gateway.console,
     diagnostics: failing(),
-    view: Object.create(failing(), { invalidate: { value: ignore }, dialect: { value: ignore } }) as never,
+    view: Object.create(failing(), {
+      invalidate: { value: ignore },
+      dialect: { value: ignore },
+      checkedBeforeSleepMs: { value: ignore },
+    }) as never,
     control: failing(),
     usages: failing(),
     backend: failing(),
