@@ -86,8 +86,7 @@ const maxProposingWrites = 2;
 const maxDelayedEntries = 64;
 /**
  * Number of ticks for which the state on a hard disk holds applied entries in memory: at most, and after the last one.
- * The log learns that an entry is committed only with the next entry. Until then, only the state can tell a restarted
- * replica so, and it needs that to notice a majority that lacks the entry.
+ * After a power cut, only the state can tell a replica that its last entry was committed (see `#noteCommit`).
  */
 const holdTicks = { most: 40, quiet: 10 };
 
@@ -335,9 +334,21 @@ export class RaftDriver {
       this.#process(ready);
       if (ready.snapshot !== undefined) break;
     }
+    this.#noteCommit();
     this.#proposals.followRole(this.status());
     this.#catchUps.progressed();
     this.#options.onChange?.();
+  }
+
+  /**
+   * A restarted replica notices that a majority has lost an entry only if it knows that the entry was committed. The log
+   * gets the commit index with the next entry, and the state on a hard disk is written late, so neither may show it.
+   */
+  #noteCommit(): void {
+    const { storage } = this.#options;
+    if (storage.seeks !== true || this.#writes.length > 0) return;
+    const { commit, durableIndex } = this.status();
+    storage.noteCommit?.(Math.min(commit, durableIndex)).catch((error: unknown) => this.#fail(error));
   }
 
   /**

@@ -23,6 +23,11 @@ export interface RaftStorage {
    * several.
    */
   append(batch: { readonly hardState?: HardState; readonly entries: readonly Entry[] }): Promise<void>;
+  /**
+   * Records that a durable entry is committed, without a sync. The record outlives the process, but not a power cut.
+   * Needed only if `seeks` is true.
+   */
+  noteCommit?(index: LogIndex): Promise<void>;
   /** Restarts the log after a snapshot that has become the state. */
   restart(snapshot: SnapshotMeta, hardState?: HardState): Promise<void>;
   /**

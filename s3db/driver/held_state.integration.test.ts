@@ -3,9 +3,11 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { LevelStore } from '../../base/level/level_store.ts';
 import { copyAtOneMoment } from '../../tests/sim/stored/directory_copy.ts';
+import { Log } from '../../wal/log.ts';
 import type { Batch, Condition } from '../database.ts';
 import { DriverCluster } from '../testing/driver_cluster.ts';
 import type { Retention } from './log_retention.ts';
+import { WalRaftStorage } from './raft_storage.ts';
 
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text));
 const put = (key: string, value = key, conditions: Condition[] = []): Batch => ({
@@ -86,6 +88,24 @@ describe('a replica on a hard disk', () => {
     await cluster.read(1n, 'z');
     const backup = await state.openBackup();
     expect(await Array.fromAsync(backup.rows()).finally(() => backup.close())).toHaveLength(2);
+  });
+
+  it('knows after a kill that its last entry was committed, without another sync', async () => {
+    const { cluster, batches } = await start();
+    await cluster.write(1n, put('a'));
+    const { driver, storage } = cluster.get(1n);
+    const { syncs } = storage.size();
+    await cluster.write(1n, put('b'));
+    const storedCommit = async () => {
+      const copy = join(cluster.directory, 'copy');
+      await rm(copy, { recursive: true, force: true });
+      copyAtOneMoment(join(cluster.directory, '1', 'log'), copy);
+      const opened = await WalRaftStorage.open(await Log.open({ directory: copy }));
+      await opened.storage.close();
+      return opened.recovered.hardState.commit;
+    };
+    await expect.poll(storedCommit).toBe(driver.status().lastIndex);
+    expect([storage.size().syncs - syncs, batches.mock.calls.length]).toEqual([1, 0]);
   });
 
   it.each([

@@ -99,6 +99,12 @@ export class WalRaftStorage implements RaftStorage {
     this.#underWay.delete(mark);
   }
 
+  async noteCommit(commit: LogIndex): Promise<void> {
+    if (commit <= this.#hardState.commit) return;
+    this.#hardState = { ...this.#hardState, commit };
+    await this.#log.append([hardStateRecord(this.#hardState)], { ...accepted, defersSync: true });
+  }
+
   async restart(snapshot: SnapshotMeta, hardState?: HardState): Promise<void> {
     if (hardState !== undefined) this.#hardState = hardState;
     this.#stored.clear();
