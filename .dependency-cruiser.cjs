@@ -26,7 +26,7 @@ const floors = {
   'backend/content': ['cache', 'checksums', 'compression', 'encryption', 'frames'],
   'backend/engine': [
     ...['rows', 'versions', 'content', 'objects', 'uploads', 'watches', 'buckets'],
-    ...['tiers', 'lifecycle', 'garbage', 'key_rotation'],
+    ...['tiers', 'undo', 'lifecycle', 'garbage', 'key_rotation'],
   ],
   'backend/distributed': [
     ...['erasure', 'placement', 'members', 'read', 'write'],
@@ -92,6 +92,7 @@ const floors = {
     'dialect',
     'clock',
     'tiers',
+    'undo',
     'maintenance',
     'jobs',
     'history',

@@ -26,6 +26,7 @@ import { sites } from './sites/api.ts';
 import { users } from './users/api.ts';
 import { minioUsers } from './users/minio_api.ts';
 import { tiers, transitionClasses } from './tiers/api.ts';
+import { undo } from './undo/api.ts';
 import { clock } from './clock/api.ts';
 import { dialect } from './dialect/api.ts';
 
@@ -45,6 +46,7 @@ export const subjects = {
   migrations,
   replication: { ...replication, ...sites },
   tiers,
+  undo,
   service: { ...health, ...settings, ...dialect, ...clock, ...connections, ...events, ...apply, ...document },
   diagnostics: { ...diagnostics, ...history },
 };

@@ -30,6 +30,7 @@ import { routePath } from './http/route_path.ts';
 import { userRoutes } from './users/routes.ts';
 import { recoveryKeyRoutes } from './recovery_key/routes.ts';
 import { storageClassRoutes, tierRoutes } from './tiers/routes.ts';
+import { undoRoutes } from './undo/routes.ts';
 
 /**
  * Creates the app of the admin listener. Health checks are open to everybody, and routes under `/account/` to every valid
@@ -67,6 +68,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', codeRoutes(options));
   for (const routes of options.featureRoutes ?? []) app.route('/', routes(options));
   app.route('/', tierRoutes(options));
+  app.route('/', undoRoutes(options));
   app.route('/', jobRoutes(options));
   app.route('/', configRoutes(options));
   app.route('/', connectionRoutes(options));

@@ -7,6 +7,7 @@ import type { SignInFacts } from '../auth/policy/warnings.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
 import type { Tiers } from '../backend/engine/tiers/tiers.ts';
+import type { Undo } from '../backend/engine/undo/undo.ts';
 import type { BucketUsage } from '../backend/state/usage_rows.ts';
 import type { Dialect } from '../base/dialect/dialect.ts';
 import type { Logger } from '../base/logger.ts';
@@ -54,6 +55,8 @@ export interface AdminOptions {
   readonly maintenance?: Maintenance | undefined;
   /** Storage classes in remotes. If absent, there are no routes for them. */
   readonly tiers?: Tiers | undefined;
+  /** What was deleted or overwritten. If absent, there are no routes for it. */
+  readonly undo?: Undo | undefined;
   /** Absent for the filesystem backend. */
   readonly recoveryKey?: RecoveryKeyControl | undefined;
   /** Background jobs. If absent, there are no routes for them. */

@@ -17,7 +17,7 @@ import { formatIso, parseHttpDate } from './timestamp.ts';
  */
 const signedParameters: ReadonlySet<string> = new Set([
   ...['acl', 'attributes', 'legal-hold', 'partNumber', 'restore', 'retention', 'select', 'select-type'],
-  ...['tagging', 'torrent', 'uploadId', 'uploads', 'versionId'],
+  ...['tagging', 'torrent', 'uploadId', 'uploads', 'versionId', 'renameObject'],
   ...[
     'accelerate',
     'analytics',

@@ -19,6 +19,7 @@ import type {
   DeleteObjectRequest,
   ObjectDeleted,
   CopyObjectRequest,
+  RenameObjectRequest,
   UpdateObjectAclRequest,
   ObjectAclUpdated,
   UpdateObjectRequest,
@@ -88,6 +89,8 @@ export interface Backend {
    */
   deleteObjects(requests: readonly DeleteObjectRequest[]): Promise<PromiseSettledResult<ObjectDeleted>[]>;
   copyObject(request: CopyObjectRequest): Promise<ObjectCopied>;
+  /** Absent in a backend that can't rename objects. */
+  renameObject?(request: RenameObjectRequest): Promise<void>;
   updateObjectAcl(request: UpdateObjectAclRequest): Promise<ObjectAclUpdated>;
   updateObject(request: UpdateObjectRequest): Promise<ObjectUpdated>;
   /** Returns the text that tells another s3d about a version and its replication. */

@@ -1,4 +1,4 @@
-import type { Condition, Operation } from '../s3db/database.ts';
+import type { Batch, Condition, Operation } from '../s3db/database.ts';
 
 /** Only a large body from a quick client has chunks of this size. */
 export const largeChunkBytes = 480 * 1024;
@@ -43,6 +43,15 @@ export interface DataStore {
   isInline?(locator: Locator): boolean;
   /** Returns whether a write in this class would store the content as it is stored now. Absent: always. */
   isStoredAs?(locator: Locator, storageClass: string): boolean;
+  /**
+   * Prepares stored content for a new place in the metadata. The returned rows belong in that batch: with them, a job that
+   * walks over the versions to change their code can't miss the content. Absent: it needs none.
+   * @param options.isRetry whether an earlier batch has failed, possibly because of these conditions
+   */
+  adopt?(
+    locators: readonly Locator[],
+    options: { readonly storageClass: string; readonly isRetry: boolean },
+  ): Promise<Batch & { readonly isStoredAlike: boolean }>;
   close(): Promise<void>;
 }
 

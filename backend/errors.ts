@@ -11,6 +11,7 @@ export type BackendErrorCode =
   | 'ConditionalRequestConflict'
   | 'EntityTooLarge'
   | 'EntityTooSmall'
+  | 'IdempotencyParameterMismatch'
   | 'IncompleteBody'
   | 'InternalError'
   | 'InvalidArgument'

@@ -109,6 +109,10 @@ const answers = {
     status: 400,
     message: "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting",
   },
+  IdempotencyParameterMismatch: {
+    status: 400,
+    message: 'The client token was used for a request with other parameters.',
+  },
   InvalidBucketState: {
     status: 409,
     message: 'The request is not valid with the current state of the bucket.',

@@ -52,7 +52,7 @@ describe('selectOperation', () => {
   it('never lets a sub-resource fall through to the plain operation', () => {
     const subresources = [
       ...['acl', 'tagging', 'retention', 'legal-hold', 'restore', 'torrent', 'select&select-type=2'],
-      ...['renameObject', 'policy', 'cors', 'lifecycle', 'versioning', 'website', 'encryption'],
+      ...['policy', 'cors', 'lifecycle', 'versioning', 'website', 'encryption'],
       ...['annotation=a', 'uploads', 'append', 'attributes', 'analytics', 'inventory', 'metrics'],
       ...[
         'intelligent-tiering',

@@ -39,6 +39,7 @@ import {
   putObjectTagging,
 } from './operations/objects/object_tagging.ts';
 import { putObject } from './operations/objects/put_object.ts';
+import { renameObject } from './operations/objects/rename_object.ts';
 import { restoreObject } from './operations/objects/restore_object.ts';
 import { uploadPart } from './operations/uploads/upload_part.ts';
 import { uploadPartCopy } from './operations/uploads/upload_part_copy.ts';
@@ -146,6 +147,7 @@ export const routes: readonly Route[] = [
   route('GET', 'object', getObject, { optional: ['versionId', 'partNumber', ...overrideParameters] }),
   route('HEAD', 'object', headObject, { optional: ['versionId', 'partNumber', ...overrideParameters] }),
   route('PUT', 'object', putObjectAcl, { query: ['acl'], optional: ['versionId'] }),
+  route('PUT', 'object', renameObject, { query: ['renameObject'] }),
   route('PUT', 'object', uploadPartCopy, { query: ['partNumber', 'uploadId'], header: 'x-amz-copy-source' }),
   route('PUT', 'object', uploadPart, { query: ['partNumber', 'uploadId'] }),
   route('PUT', 'object', copyObject, { header: 'x-amz-copy-source' }),

@@ -13,4 +13,4 @@ export async function readVersion(): Promise<string> {
 }
 
 /** Newest version of the stored format that this program reads. */
-export const formatVersion = 15;
+export const formatVersion = 16;

@@ -52,6 +52,10 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'GET /dialect/preview': { query: '?dialect=minio' },
   'POST /clock/confirm': { json: { time_ms: 1 } },
   'PUT /dialect': { json: { dialect: 'minio' } },
+  'PUT /undo/buckets/{bucket}/window': { json: { window_s: 60 } },
+  'POST /undo/buckets/{bucket}/preview': { json: { ago_s: 60 } },
+  'POST /undo/buckets/{bucket}/job': { json: { ago_s: 60 } },
+  'POST /undo/buckets/{bucket}/erase': { json: { key: 'k' } },
   'PUT /code': { json: { data: 4, parity: 2 } },
   'POST /metadata/backup/record': { json: { cluster: 'mine', index: 0, last_write: '2026-01-01T00:00:00Z' } },
   'POST /recovery-key': { json: {} },
@@ -156,6 +160,7 @@ beforeAll(async () => {
     }) as never,
     control: failing(),
     usages: failing(),
+    undo: failing(),
     backend: failing(),
     // S3 reaches the database only through the backend, which converts its errors.
     s3: createHarness({ backend: failing(unavailable) }).app,

@@ -3,20 +3,17 @@ import { given } from '../../base/given.ts';
 import { essential, type Batch, type Condition, type Operation, type ScanPage } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { ContentId, Locator } from '../data_store.ts';
-import { ARN_PREFIX, deletedKey, deletedPrefix } from '../engine/rows/row_keys.ts';
+import { isReferenced } from '../engine/rows/reference_rows.ts';
+import { deletedKey, deletedPrefix, isContentKey, pastOtherRows } from '../engine/rows/row_keys.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { decodeContent, encodeContent } from '../engine/rows/content_row.ts';
 import { withinRowLocks } from '../../s3db/locked_rows.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { beforePartition, partitionOf } from '../jobs/partitions.ts';
 
-const contentIdBytes = 32;
 /** Number of conditions and operations at which a batch of changes is sent. Requests wait while it is applied. */
 const itemsPerBatch = 400;
-/**
- * Prefixes of the other rows in table `objects`: current versions, whose keys can also have 32 bytes, and marks of
- * deleted content. A content ID is a hash of random bytes, so it begins with neither.
- */
-const otherPrefixes = [Buffer.from(ARN_PREFIX), Buffer.from(deletedPrefix())];
+const readsAtOnce = 32;
 
 /**
  * Access to the metadata rows that reference content. Repair reads and changes only the locators in these rows; the
@@ -25,7 +22,7 @@ const otherPrefixes = [Buffer.from(ARN_PREFIX), Buffer.from(deletedPrefix())];
 export interface ContentIndex {
   /**
    * Returns the locator of live content. Undefined if no row references it, or if it was deleted and waits for garbage
-   * collection.
+   * collection. Content that a copy shares is live, whatever has become of its first owner.
    */
   find(contentId: ContentId): Promise<Locator | undefined>;
   /**
@@ -81,7 +78,8 @@ export class EngineContentIndex implements ContentIndex {
   async find(contentId: ContentId): Promise<Locator | undefined> {
     // Garbage collection removes the mark and the row together. Read in the other order, the row might still be there
     // and the mark no longer.
-    if (await this.#state.exists('objects', deletedKey(contentId))) return undefined;
+    const isMarked = await this.#state.exists('objects', deletedKey(contentId));
+    if (isMarked && !(await isReferenced(this.#state, contentId))) return undefined;
     return this.locate(contentId);
   }
 
@@ -111,7 +109,11 @@ export class EngineContentIndex implements ContentIndex {
       for (const { key } of page.items) marks.add(Buffer.from(key).toString('latin1'));
       startAfter = page.next;
     }
-    return keys.map((key) => marks.has(key.toString('latin1')));
+    return mapConcurrently(
+      contentIds,
+      readsAtOnce,
+      async (id) => marks.has(byteString(deletedKey(id))) && !(await isReferenced(this.#state, id)),
+    );
   }
 
   async list({ startAfter, limit, partition }: ContentPageRequest): Promise<ContentPage> {
@@ -192,23 +194,6 @@ export class EngineContentIndex implements ContentIndex {
 function firstByteIn(partition: number, startAfter: Uint8Array | undefined): number {
   const first = partition === 0 ? 0 : (beforePartition(partition)[0] ?? 0) + 1;
   return Math.max(first, startAfter?.[0] ?? 0);
-}
-
-/** Returns whether a key of table `objects` is that of a content row. */
-export function isContentKey(key: Uint8Array): boolean {
-  return key.byteLength === contentIdBytes && otherPrefixOf(key) === undefined;
-}
-
-function otherPrefixOf(key: Uint8Array): Buffer | undefined {
-  return otherPrefixes.find(
-    (prefix) => key[0] === prefix[0] && prefix.equals(key.subarray(0, prefix.length)),
-  );
-}
-
-/** Returns the key itself, or one after all rows of its kind if it is no content ID. They can be half of the table. */
-function pastOtherRows(key: Uint8Array): Uint8Array {
-  const prefix = otherPrefixOf(key);
-  return prefix === undefined ? key : Buffer.concat([prefix, Buffer.alloc(contentIdBytes + 1, 0xff)]);
 }
 
 /** Returns the rows that the batch of a change locks. */

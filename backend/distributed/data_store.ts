@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Logger } from '../../base/logger.ts';
-import type { Operation } from '../../s3db/database.ts';
+import type { Batch, Operation } from '../../s3db/database.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import type {
   ContentCheck,
@@ -40,6 +40,7 @@ import { Repairer } from './repair/repairer.ts';
 import { ShardMover } from './transfer/shard_mover.ts';
 import { SlowNodes } from './slow_nodes.ts';
 import { withDeadline } from './waiting.ts';
+import { movedRow } from './recode/recode_row.ts';
 import { isFileLocator, type FormerFiles } from './former_files.ts';
 
 /** Time that the removal of content waits for each node. */
@@ -294,6 +295,21 @@ export class DistributedDataStore implements DataStore {
     const { data, parity, placement } = decodeLocator(locator);
     const codec = this.#codecFor(storageClass);
     return placement.length === 0 || (data === codec.data && parity === codec.parity);
+  }
+
+  async adopt(
+    locators: readonly Locator[],
+    { storageClass, isRetry }: { readonly storageClass: string; readonly isRetry: boolean },
+  ): Promise<Batch & { readonly isStoredAlike: boolean }> {
+    if (locators.every((locator) => this.isInline(locator)))
+      return { isStoredAlike: true, conditions: [], operations: [] };
+    if (isRetry) this.#epochs.doubt();
+    // As for a write, the code is looked at under an epoch.
+    const use = await acquireForWrite(this.#epochs);
+    use.release();
+    const isStoredAlike = locators.every((locator) => this.isStoredAs(locator, storageClass));
+    const operations = isStoredAlike ? [] : [movedRow.put({ token: this.#options.randomBytes(8) })];
+    return { isStoredAlike, conditions: [use.condition], operations };
   }
 
   isInline(locator: Locator): boolean {

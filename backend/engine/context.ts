@@ -60,11 +60,13 @@ export interface EngineContext {
    * replication and transitions; 5 has what guards them against each other; 6 has blocked encryption types;
    * 7 has the archive on the disks, and disks, replicas and codes that change at run time; 8 has watches; 10 has dialects;
    * 12 has MinIO's files freed key by key; 13 has versions that a paired site has withdrawn; 14 has the challenge for a paired site;
-   * 15 has rights that wait for a paired site's versions.
+   * 15 has rights that wait for a paired site's versions; 16 has shared content and undo.
    * Call it before the first such row or setting is written.
    * @throws BackendError ServiceUnavailable
    */
-  readonly requireFormat: (version: 3 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15) => Promise<void>;
+  readonly requireFormat: (
+    version: 3 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15 | 16,
+  ) => Promise<void>;
   /** Compresses and encrypts content on its way to `data` and reverses this when reading. */
   readonly vault: Vault;
   readonly protection: ProtectionContext;

@@ -76,6 +76,10 @@ import { Watches } from './watches/watches.ts';
 import type { ChangeFeed } from '../change_feed.ts';
 import { stageContent } from './objects/stage_content.ts';
 import { dayMs } from './lifecycle/lifecycle_round.ts';
+import { ReferenceAudit } from './garbage/reference_audit.ts';
+import { renameObject } from './objects/rename_object.ts';
+import { Undo } from './undo/undo.ts';
+import { UndoWorker } from './undo/undo_worker.ts';
 import { whileActive } from './uploads/upload_activity.ts';
 
 const settingTextsBytes = 16 * 1024 ** 2;
@@ -218,6 +222,11 @@ export interface Engine extends api.Backend {
   readonly inspector: Inspector;
   /** Storage classes in remotes. */
   readonly tiers: Tiers;
+  /** Brings back what was deleted or overwritten. */
+  readonly undo: Undo;
+  renameObject(request: api.RenameObjectRequest): Promise<void>;
+  /** Checks the references of shared content. Resolves with false if another gateway is doing it. */
+  auditReferences(): Promise<boolean>;
   /** Undefined if no worker replicates. */
   readonly replication: ReplicationReports | undefined;
   describeVersion(request: api.DescribeVersionRequest): Promise<string>;
@@ -284,6 +293,8 @@ export async function openEngineAndContext(
   const lifecycle = new LifecycleWorker(context, { ...options.lifecycle, ...moving });
   const tiers = new TierWorker(context, { ...moving, intervalMs: options.garbageIntervalMs });
   const tierChecker = new TierChecker(context, moving);
+  const undoWorker = new UndoWorker(context, moving.leaseMs);
+  const referenceAudit = new ReferenceAudit(context, moving.leaseMs);
   await checkKeys(context, options);
   for (const bucket of options.buckets ?? []) await ensureBucket(context, bucket);
   // Only the filesystem backend has buckets in its configuration. A cluster may have too many to read them at each start.
@@ -297,7 +308,16 @@ export async function openEngineAndContext(
   const rotating = rotation === undefined || options.encryption?.rotates === false ? [] : [rotation];
   const more = (options.workers ?? []).map((open) => open(context));
   for (const worker of more) context.migration.source ??= worker.migrationSource;
-  const workers: EngineWorker[] = [garbage, lifecycle, tiers, tierChecker, ...rotating, ...more];
+  const workers: EngineWorker[] = [
+    garbage,
+    lifecycle,
+    tiers,
+    tierChecker,
+    undoWorker,
+    referenceAudit,
+    ...rotating,
+    ...more,
+  ];
   await context.cache.connect();
   for (const worker of options.runsBackgroundJobs === false ? [] : workers) {
     if (worker.job !== undefined) options.onJob?.(worker.job);
@@ -311,6 +331,8 @@ export async function openEngineAndContext(
     lifecycle,
     tiers,
     tierChecker,
+    undoWorker,
+    referenceAudit,
     rotation,
     watches,
     workers: [...workers, ...reads],
@@ -435,12 +457,14 @@ class ObjectEngine implements Engine {
   readonly content: ContentControl;
   readonly inspector: Inspector;
   readonly tiers: Tiers;
+  readonly undo: Undo;
   readonly replication: ReplicationReports | undefined;
   readonly changes: Watches;
   readonly reportEvent: EventReporter | undefined;
   readonly #context: EngineContext;
   readonly #cachingContext: EngineContext;
   readonly #garbage: GarbageWorker;
+  readonly #referenceAudit: ReferenceAudit;
   readonly #rotation: KeyRotation | undefined;
   readonly #lifecycle: LifecycleWorker;
   readonly #workers: readonly EngineWorker[];
@@ -455,6 +479,8 @@ class ObjectEngine implements Engine {
       readonly lifecycle: LifecycleWorker;
       readonly tiers: TierWorker;
       readonly tierChecker: TierChecker;
+      readonly undoWorker: UndoWorker;
+      readonly referenceAudit: ReferenceAudit;
       readonly watches: Watches;
       readonly workers: readonly EngineWorker[];
       readonly versionCache: VersionCache | undefined;
@@ -464,6 +490,8 @@ class ObjectEngine implements Engine {
     this.locks = new LockService({ database: context.state, logger: context.logger });
     this.inspector = new Inspector(context);
     this.tiers = new Tiers(context, behind.tiers, behind.tierChecker);
+    this.undo = new Undo(context, behind.undoWorker, behind.garbage);
+    this.#referenceAudit = behind.referenceAudit;
     this.replication = behind.workers.find((worker) => worker.replication)?.replication;
     this.#otherSite = behind.workers.find((worker) => worker.otherSite)?.otherSite;
     this.changes = behind.watches;
@@ -529,6 +557,9 @@ class ObjectEngine implements Engine {
   copyObject(request: api.CopyObjectRequest): Promise<api.ObjectWritten> {
     return this.#run(copyObject, request);
   }
+  renameObject(request: api.RenameObjectRequest): Promise<void> {
+    return this.#run(renameObject, request);
+  }
   updateObjectAcl(request: api.UpdateObjectAclRequest): Promise<api.ObjectAclUpdated> {
     return this.#run(updateObjectAcl, request);
   }
@@ -575,6 +606,10 @@ class ObjectEngine implements Engine {
 
   collectGarbage(): Promise<boolean> {
     return this.#garbage.runNow();
+  }
+
+  auditReferences(): Promise<boolean> {
+    return this.#referenceAudit.runPass();
   }
 
   async reloadKeys(): Promise<void> {

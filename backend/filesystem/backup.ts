@@ -5,7 +5,7 @@ import { encodeKey, openValue, tablePrefix } from '../../s3db/tables/level_table
 import { stateKey } from '../state/keys.ts';
 import type { LocalState } from './local_state.ts';
 import { storedTimeKey } from './stored_clock.ts';
-import { isContentKey } from '../distributed/content_index.ts';
+import { isContentKey } from '../engine/rows/row_keys.ts';
 import { formerFilesRow, isFileLocator, isMigrating } from '../distributed/former_files.ts';
 import { decodeContent } from '../engine/rows/content_row.ts';
 

@@ -45,6 +45,7 @@ export class ServedBuckets implements Engine {
   readonly type = 'filesystem';
   readonly locks: Engine['locks'];
   readonly tiers: Engine['tiers'];
+  readonly undo: Engine['undo'];
   readonly replication: Engine['replication'];
   readonly changes: Engine['changes'];
   readonly inspector: Engine['inspector'];
@@ -55,6 +56,7 @@ export class ServedBuckets implements Engine {
   constructor(engine: Engine, context: EngineContext, trees: ReadonlyMap<string, ServedDirectory>) {
     this.locks = engine.locks;
     this.tiers = engine.tiers;
+    this.undo = engine.undo;
     this.replication = engine.replication;
     this.changes = engine.changes;
     this.inspector = engine.inspector;
@@ -149,6 +151,10 @@ export class ServedBuckets implements Engine {
     );
   }
 
+  renameObject(request: api.RenameObjectRequest): Promise<void> {
+    return this.#engine.renameObject(request);
+  }
+
   async updateObjectAcl(request: api.UpdateObjectAclRequest): Promise<api.ObjectAclUpdated> {
     if (!this.#trees.has(request.bucket)) return this.#engine.updateObjectAcl(request);
     await this.#engine.headBucket(request);
@@ -218,6 +224,9 @@ export class ServedBuckets implements Engine {
   }
   collectGarbage(): Promise<boolean> {
     return this.#engine.collectGarbage();
+  }
+  auditReferences(): Promise<boolean> {
+    return this.#engine.auditReferences();
   }
   reloadKeys(): Promise<void> {
     return this.#engine.reloadKeys();

@@ -112,7 +112,7 @@ export class MigrationControl {
       );
       const pairing = bucket === undefined ? await pairingOfNewBucket(context, name) : noPairing;
       const base = bucket?.row ?? {
-        ...newBucket(context, { name, owner, region: context.region, public: false }),
+        ...(await newBucket(context, { name, owner, region: context.region, public: false })),
         sendsDeletions: pairing.sendsDeletions,
       };
       const row: MigrationRow = {
@@ -150,7 +150,7 @@ export class MigrationControl {
         conditions: [
           migrationRows.at(name).unchanged(migration),
           ...(ofDisks === undefined ? [] : [ofDisks.unchanged(onDisks)]),
-          ...(bucket === undefined ? await nothingThere(context, name) : [bucketUnchanged(bucket)]),
+          ...(bucket === undefined ? await nothingThere(context, base) : [bucketUnchanged(bucket)]),
           ...(bucket === undefined || isContinued ? [] : [isEmpty]),
           ...(marks?.conditions ?? []),
           ...pairing.conditions,

@@ -5,7 +5,7 @@ import { given } from '../../base/given.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { getObject } from '../engine/objects/get_object.ts';
 import type { QueueEntry } from '../engine/rows/replication_rows.ts';
-import type { ContentRow, PartOfContent } from '../engine/rows/content_row.ts';
+import { shownParts, type ContentRow, type PartOfContent } from '../engine/rows/content_row.ts';
 import {
   RemoteError,
   type RemoteBody,
@@ -72,7 +72,7 @@ export function partsToSend({
     isS3d ||
     (content.parts ?? [content]).every((one) => one.sizeBytes <= maxSinglePutBytes)
   )
-    return content?.parts;
+    return content && shownParts(content);
   const partBytes = Math.max(newPartBytes, Math.ceil(content.sizeBytes / maxParts));
   return Array.from({ length: Math.ceil(content.sizeBytes / partBytes) }, (_, at) => ({
     partNumber: at + 1,

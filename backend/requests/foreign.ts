@@ -65,9 +65,10 @@ export interface ForeignVersion extends VersionIdentity {
   /**
    * Why the version is written. `replica`: another store replicates it. `import`: a migration copies it. `content`: a
    * migration brings the bytes of a version that was read from its source until now. Nothing else of that version
-   * changes, and the request fails with NoSuchVersion if it was deleted meanwhile.
+   * changes, and the request fails with NoSuchVersion if it was deleted meanwhile. `undo`: this store had the version,
+   * and brings it back.
    */
-  readonly kind: 'replica' | 'import' | 'content';
+  readonly kind: 'replica' | 'import' | 'content' | 'undo';
   /** Whether the sender of a replica got it by a migration. Both then list its time alike. */
   readonly isImported?: true;
   /**

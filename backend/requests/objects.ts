@@ -309,6 +309,24 @@ export interface CopyObjectRequest extends BucketRequest {
   readonly lock?: ObjectLock;
 }
 
+export interface RenameObjectRequest extends Omit<BucketRequest, 'authorize'> {
+  /** The new key. */
+  readonly key: string;
+  readonly preconditions?: Preconditions;
+  readonly source: { readonly key: string; readonly preconditions?: Preconditions };
+  /** Another key that the caller may have meant as the source. If it has an object, the request is refused. */
+  readonly otherReading?: string;
+  /** A request that repeats a finished one with this token succeeds and does nothing. */
+  readonly token?: string;
+  /** Refuses callers who can't rename any object of the bucket. */
+  readonly authorizeBucket: Authorize;
+  /** Decides with the objects that the two keys have now, and throws to refuse. */
+  readonly authorize: (
+    bucket: Bucket,
+    objects: Readonly<Record<'source' | 'target', ExistingObject | undefined>>,
+  ) => void;
+}
+
 export interface UpdateObjectAclRequest extends BucketRequest {
   readonly key: string;
   readonly versionId?: string;

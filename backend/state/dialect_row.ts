@@ -1,5 +1,4 @@
 /** The store's dialect in the metadata. FORMAT.md describes the rows. */
-import { encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { dialectNames, type DialectName } from '../../base/dialect/dialect.ts';
 import { essential, type Operation, type ReadOptions } from '../../s3db/database.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
@@ -7,7 +6,9 @@ import { integer, oneOf } from './fields.ts';
 import type { GlobalState } from './global_state.ts';
 import { stateKey } from './keys.ts';
 import { defineRow, type ValueOf } from './row.ts';
-import { deleteRow, putRow, tryBatch } from './state_rows.ts';
+import { dialectBarrier } from './release_barriers.ts';
+import { deleteRow, tryBatch } from './state_rows.ts';
+import { switchUndoOn } from './undo_switch.ts';
 
 export const dialectRow = defineRow({
   key: 'dialect',
@@ -27,29 +28,12 @@ export const originalDialect: ChosenDialect = { name: 'aws', changedMs: 0 };
 /** Time after a change from which every gateway goes by it. */
 export const dialectFreshMs = 5000;
 
-/**
- * Releases before 0.17 know no dialect, and would open what `minio` keeps closed. But they refuse to run without a master
- * key that the store needs, and print its ID. So a store in that dialect lists a key that nobody has.
- */
-const barrier = {
-  id: 's3d 0.17 or later, because the store has the dialect minio',
-  use: 'rest',
-  fingerprint: new Uint8Array(8),
-  retiring: false,
-};
-const barrierKey = stateKey('encryption/key/', `${barrier.use}/`, barrier.fingerprint, barrier.id);
-
-/** Returns whether this is the key of that row, which stands for no master key. */
-export function isDialectBarrier(key: Uint8Array): boolean {
-  return barrierKey.equals(key);
-}
-
 export async function readDialect(state: GlobalState, options?: ReadOptions): Promise<ChosenDialect> {
   return (await dialectRow.read(state, options)) ?? originalDialect;
 }
 
 /**
- * Reads the dialect, and gives a new store `initial`. A process must write nothing before this has succeeded, or a crash
+ * Reads the dialect, and gives a new store `initial` and undo. A process must write nothing before this has succeeded, or a crash
  * would leave a store that looks like one of an earlier release.
  * @throws UnavailableError, CorruptRecordError
  */
@@ -61,7 +45,7 @@ export async function openDialect(
   if (stored !== undefined) return stored;
   if (await isUnused(state, options)) {
     const conditions = [essential, dialectRow.unchanged(undefined)];
-    const operations = operationsFor({ name: initial, changedMs: 0 });
+    const operations = [...operationsFor({ name: initial, changedMs: 0 }), ...switchUndoOn(Date.now())];
     await tryBatch({ batch: (batch) => state.batch(batch, options) }, { conditions, operations }).catch(
       (error: unknown) => {
         // The caller's own write hasn't been sent.
@@ -89,12 +73,8 @@ export async function changeDialect(state: GlobalState, to: ChosenDialect): Prom
 }
 
 function operationsFor(dialect: ChosenDialect): Operation[] {
-  return [
-    dialectRow.put(dialect),
-    dialect.name === originalDialect.name
-      ? deleteRow(barrierKey)
-      : putRow(barrierKey, encodeRecord(1, barrier)),
-  ];
+  const isOriginal = dialect.name === originalDialect.name;
+  return [dialectRow.put(dialect), isOriginal ? deleteRow(dialectBarrier.key) : dialectBarrier];
 }
 
 /** The first start of every release has written one of these rows. */

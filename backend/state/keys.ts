@@ -60,8 +60,26 @@ export const stateKeys = [
         'Backfill of the tag index: ID of the pass, last row key, number of objects, and whether it is complete.',
       'engine:tags:{bucket ID}{tag}{object key}':
         'Entry of the tag index, with an empty value. The tag is the SHA-256 of the JSON `[key, value]`.',
+      'engine:renamed:{bucket ID}{token}': 'A rename of the last hour, for a repeated request.',
       'engine:rotation:lease': 'Lease of the gateway that rotates master keys.',
       'engine:rotation:progress': 'Progress of the current or last key rotation.',
+    },
+  },
+  {
+    subject: 'Shared content and undo',
+    format: 'docs/internals/undo.md',
+    keys: {
+      'engine:undo:enabled': 'While this row exists, new buckets share content and have an undo window.',
+      'engine:reference:{content ID}{holder}':
+        "Another content row needs this content. Without a holder: the content's first owner is gone.",
+      'engine:reference-audit': 'Progress and result of the audit of references.',
+      'engine:reference-lease': 'Lease of the gateway that audits the references.',
+      'engine:undo:entry:{bucket ID}{object key}\0\0{time}{ID}':
+        'A version that was deleted or overwritten, former tags, or the absence of an object.',
+      'engine:undo:bucket:{bucket}\0{bucket ID}': 'A deleted bucket with its settings.',
+      'engine:undo:log:{bucket ID}': "How far back the bucket's entries are complete, and their size.",
+      'engine:undo:job:{bucket ID}': 'The last undo of the bucket, with its progress.',
+      'engine:undo:lease': 'Lease of the gateway that runs these jobs.',
     },
   },
   {
@@ -110,6 +128,7 @@ export const stateKeys = [
       rebalance: 'Progress of moving content to its place by the current members.',
       'rebalance-stopped': 'While this row exists, rebalancing only repairs.',
       'recode-progress': "Request to give old objects the store's erasure code, and its progress.",
+      'recode-moved': 'Changes when content with a former code gets another place in the metadata.',
       'former-files': 'While this row exists, objects may still be files of the filesystem backend.',
       'recoded-files': 'When the last of those files became shards. Earlier backups need the first disk.',
       'recode-lease': 'Lease of the process that recodes.',

@@ -22,7 +22,7 @@ const groups: ReadonlyMap<string, string> = new Map([
 /** Headings in the help of `s3d admin`, each with the words after `admin` whose commands it lists. */
 const adminTasks: Readonly<Record<string, readonly string[]>> = {
   'Check the store and find faults': ['health', 'info', 'top', 'trace', 'logs', 'diagnose', 'speedtest'],
-  'Look after buckets and objects': ['bucket', 'uploads', 'object', 'events', 'encryption'],
+  'Look after buckets and objects': ['bucket', 'undo', 'uploads', 'object', 'events', 'encryption'],
   'Give, check and limit access': ['user', 'key', 'access', 'limit'],
   'Change settings, or apply a declared state': ['config', 'code', 'dialect', 'clock', 'apply'],
   "Add, move and remove shard nodes ('s3d disk replace' replaces a failed disk)": ['node', 'set'],

@@ -24,6 +24,7 @@ import { serverCommands } from './server/table.ts';
 import { settingCommands } from './settings/table.ts';
 import { setupCommands } from './setup/table.ts';
 import { tierCommands } from './tiers/table.ts';
+import { undoCommands } from './undo/table.ts';
 import { userCommands } from './users/table.ts';
 import { walCommands } from './wal/table.ts';
 import { clockCommands } from './clock/table.ts';
@@ -42,6 +43,7 @@ export const commands: readonly Command[] = [
   ...clockCommands,
   ...jobCommands,
   ...maintenanceCommands,
+  ...undoCommands,
   ...settingCommands,
   ...userCommands,
   ...accessCommands,

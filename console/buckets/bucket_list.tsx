@@ -56,6 +56,11 @@ export function Buckets({ session, route }: PageProps): VNode {
     <>
       <Heading title="Buckets" hint={hintOf(reachable?.buckets, session.person.region)}>
         <div class="bar actions">
+          {session.person.admin && (
+            <a class="button" href={hrefOf('buckets/deleted')}>
+              Recently deleted
+            </a>
+          )}
           <button onClick={() => setDialog(<OpenDialog onClose={close} />)}>Open by name</button>
           {reachable?.mayCreate !== false && (
             <button class="primary" onClick={() => askToCreate(openBucket)}>

@@ -27,6 +27,9 @@ export function LoadedHeader(props: HeaderProps & { readonly summary: AccountBuc
   const tabs = [
     { title: 'Objects', href: hrefOf('buckets', { bucket }), isCurrent: page === '' },
     { title: 'Settings', href: hrefOf('buckets/settings', { bucket }), isCurrent: page === 'settings' },
+    ...(session.person.admin
+      ? [{ title: 'Recently deleted', href: hrefOf('buckets/deleted', { bucket }), isCurrent: false }]
+      : []),
   ];
   return (
     <header class="bucket-header">

@@ -27,6 +27,8 @@ const purposes: Readonly<Record<string, readonly [string, string]>> = {
   archive: ['Archive', 'Copies each change of the metadata to the data disks.'],
   'key-rotation': ['Key rotation', 'Moves encrypted objects to a new master key.'],
   lifecycle: ['Lifecycle rules', 'Deletes and moves objects as the lifecycle rules of buckets say.'],
+  undo: ['Undo', 'Brings back deleted and overwritten objects, on request.'],
+  references: ['Check of copies', 'Checks that copies and the bytes that they share refer to each other.'],
   migration: ['Moving in', 'Copies buckets from another store, and verifies them.'],
   recode: ['Recoding', "Gives old objects the store's erasure code, on request."],
   'moved-shards': ['Old copies', 'Deletes the old copies of shards that were moved.'],

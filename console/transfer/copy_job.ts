@@ -1,11 +1,11 @@
 /**
  * Copies or moves objects. Every write and deletion is conditional, so a job destroys only the targets that its plan found,
- * and only those sources that it has copied.
+ * and only those sources that it has copied. A move within a bucket is a rename where the bucket can do that.
  */
 import { ApiError, hasCode, isDenial, messageOf } from '../api/http.ts';
-import { headersOf, ifUnchanged } from '../api/object.ts';
+import { headersOf, ifUnchanged, type Head } from '../api/object.ts';
 import { inParallel } from '../api/parallel.ts';
-import { objectsBelow, s3, type Entry, type Folder } from '../api/s3.ts';
+import { objectsBelow, s3, type Entry, type Folder, type ObjectName } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { protectOldVersion, readVersioning, requireVersioning, type Reading } from '../api/versions.ts';
 import type { Progress } from '../ui/progress.ts';
@@ -80,14 +80,26 @@ export async function runCopy(
   const ofTarget = await readVersioning(session, target);
   const ofSource = isMove ? await readVersioning(session, source) : undefined;
 
-  const transfer = async ({ from: key, to, existing }: Step): Promise<void> => {
+  let renames =
+    isMove && source.bucket === target.bucket && ofSource !== 'Enabled' && ofSource !== 'Suspended';
+
+  const transfer = async ({ from: key, to, existing, sizeBytes }: Step): Promise<void> => {
     const from = { bucket: source.bucket, key };
+    const condition: Head = existing === undefined ? { 'if-none-match': '*' } : { 'if-match': existing.etag };
+    if (renames) {
+      const outcome = await rename(session, { ...from, to, condition });
+      if (outcome === 'renamed') {
+        progress.didBytes(sizeBytes);
+        return;
+      }
+      if (outcome === 'unsupported') renames = false;
+    }
     if (ofSource !== undefined) await protectOldVersion(session, { ...source, key, versioning: ofSource });
     await protectOldVersion(session, { ...target, key: to, versioning: ofTarget });
     const copied = await copyObject(session, {
       from,
       to: { bucket: target.bucket, key: to },
-      headers: existing === undefined ? { 'if-none-match': '*' } : { 'if-match': existing.etag },
+      headers: condition,
       signal,
       onCopied: (bytes) => progress.didBytes(bytes),
     }).catch((error: unknown) => {
@@ -105,6 +117,23 @@ export async function runCopy(
     });
   };
   await inParallel(steps, (step) => progress.attempt(step.from, () => transfer(step)));
+}
+
+/** Moves an object in one step. A stop doesn't interrupt the request, so that the report is true. */
+async function rename(
+  session: Session,
+  { bucket, key, to, condition }: ObjectName & { readonly to: string; readonly condition: Head },
+): Promise<'renamed' | 'unsupported' | 'denied'> {
+  const headers = { ...condition, 'x-amz-rename-source': `/${bucket}/${encodeURIComponent(key)}` };
+  try {
+    await s3(session, { bucket, key: to, method: 'PUT', query: { renameObject: '' }, headers });
+    return 'renamed';
+  } catch (error) {
+    if (hasCode(error, 'NotImplemented')) return 'unsupported';
+    // A copy needs fewer rights, and tells which one is missing.
+    if (isDenial(error)) return 'denied';
+    throw explained(error);
+  }
 }
 
 /** Returns the objects below a prefix, and stops once they are more than `maxObjects`. */

@@ -1,14 +1,13 @@
 import type { Keyring } from '../../backend/content/encryption/keyring.ts';
 import { decodeWrapped } from '../../backend/content/encryption/transit/wrapped_key.ts';
 import { isArchiveId } from '../../backend/state/archive_ids.ts';
-import { isContentKey } from '../../backend/distributed/content_index.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from '../../backend/distributed/locator.ts';
 import { decodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
 import { shardLength } from '../../backend/distributed/stripes.ts';
 import { filledPartitions, repairRows } from '../../backend/distributed/transfer/repair_rows.ts';
 import { retiredKey } from '../../backend/distributed/transfer/retired_rows.ts';
 import { decodeContent, encodeContent, type ContentRow } from '../../backend/engine/rows/content_row.ts';
-import { keyOfOrdered } from '../../backend/engine/rows/row_keys.ts';
+import { isContentKey, keyOfOrdered } from '../../backend/engine/rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../../backend/engine/rows/version_row.ts';
 import type { FreedSince } from '../../backend/migration/disks/before_freeing.ts';
 import { deleteRow } from '../../backend/state/state_rows.ts';

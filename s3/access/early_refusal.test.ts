@@ -46,6 +46,7 @@ describe('an anonymous request that no bucket allows', () => {
       const headers = {
         'content-md5': 'nduM2NxMbR2FbXRtaK3QdA==',
         ...(header === undefined ? {} : { [header]: '/b/k' }),
+        ...(query.includes('renameObject') && { 'x-amz-rename-source': '/b/k' }),
       };
       const { code, wasRead } = await sendBody(s3, { method, target, headers });
       expect([operation.name, code, wasRead]).toEqual([operation.name, 'AccessDenied', false]);

@@ -56,7 +56,7 @@ export function sourceRecord(
   if (source === undefined) return undefined;
   const record: AccessRecord = {
     ...commonFields(exchange, source.bucket, answered),
-    operation: exchange.operation === 'CopyObject' ? 'REST.COPY.OBJECT_GET' : 'REST.COPY.PART_GET',
+    operation: `${operationOf(exchange)}_GET`,
     key: source.key,
     request: undefined,
     status: exchange.status,
@@ -150,6 +150,7 @@ function objectBytes(exchange: Exchange): number | undefined {
 /** Operation names that can't be derived from method and resource. */
 const names: Readonly<Record<string, string>> = {
   CopyObject: 'REST.COPY.OBJECT',
+  RenameObject: 'REST.RENAME.OBJECT',
   UploadPart: 'REST.PUT.PART',
   UploadPartCopy: 'REST.COPY.PART',
   CreateMultipartUpload: 'REST.POST.UPLOADS',

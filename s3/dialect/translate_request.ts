@@ -11,7 +11,12 @@ import { historyRequest } from '../request/history.ts';
 import { firstKey, hasDotSegment, meantKey } from './key_names.ts';
 import { refuseAsMinio } from './refusals.ts';
 
-const creations: ReadonlySet<string> = new Set(['PutObject', 'CopyObject', 'CreateMultipartUpload']);
+const creations: ReadonlySet<string> = new Set([
+  'PutObject',
+  'CopyObject',
+  'RenameObject',
+  'CreateMultipartUpload',
+]);
 const listActions = ['s3:ListBucket', 's3:ListBucketVersions'];
 const sourceHeader = 'x-amz-copy-source';
 const keyIdHeader = 'x-amz-server-side-encryption-aws-kms-key-id';

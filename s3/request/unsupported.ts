@@ -30,6 +30,9 @@ const supported: ReadonlySet<string> = new Set(
   }).flatMap(([family, endings]) => endings.map((ending) => `x-amz-${family}${ending}`)),
 );
 
+/** Any other operation would ignore these, and a PUT would then store an empty object. */
+const ofRename = /^x-amz-rename-source(?:-if-(?:match|none-match|modified-since|unmodified-since))?$/;
+
 /** Values that ask for nothing, so that s3d obeys them without the feature. */
 const neutralValues: ReadonlyMap<string, string> = new Map([
   ['x-amz-object-lock-event-hold', 'OFF'],
@@ -46,7 +49,8 @@ export function refuseUnsupportedFeatures(call: Call): void {
   if (method === 'GET' || method === 'HEAD' || method === 'OPTIONS') return;
   for (const name of headers.map.keys()) {
     if (!guarded.test(name) || supported.has(name) || isNeutral(name, headers.get(name))) continue;
-    if (obeysCiphertextHeader(call, name)) continue;
+    if (obeysCiphertextHeader(call, name) || (call.operation === 'RenameObject' && ofRename.test(name)))
+      continue;
     throw new S3Error('NotImplemented', `s3d doesn't support ${name}. Leave it out.`, { Header: name });
   }
   // The parameters of a presigned URL have become headers by now. Nothing reads the remaining ones.

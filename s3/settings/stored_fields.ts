@@ -13,6 +13,7 @@ type Decided<Stored extends Names[keyof Names], Names> = Stored;
 interface OfBucket {
   readonly shared: 'name' | 'owner' | 'settings' | 'settingPlaces';
   readonly keptOnlyIfBothHaveIt: 'isVersionedByPair';
+  readonly setAtEachSite: 'undo';
   readonly setByEachConfig: 'region' | 'public' | 'isEncryptedAtRest';
   readonly recordedByEachSite: 'id' | 'createdMs' | 'showsAtRest' | 'hasForeignIds' | 'sendsDeletions';
 }
@@ -20,7 +21,8 @@ interface OfBucket {
 interface OfRows {
   readonly recordedByEachSite:
     | 'usage:'
-    | `engine:${'ended-bucket' | 'lifecycle:bucket' | 'tags'}:`
+    | `engine:${'ended-bucket' | 'lifecycle:bucket' | 'tags' | 'renamed'}:`
+    | `engine:undo:${'entry' | 'bucket' | 'log' | 'job'}:`
     | `tree:${'directory' | 'facts' | 'hidden' | 'made'}:`
     | `migration:${'bucket' | 'work' | 'problem' | 'disks:bucket' | 'disks:freed'}:`;
 }

@@ -197,6 +197,11 @@ export const documentedAccess: readonly DocumentedAccess[] = [
     onObject: 'PutObject GetObject GetObjectTagging PutObjectTagging',
   },
   {
+    operation: 'RenameObject',
+    request: () => ({ method: 'PUT', target: '/k?renameObject', headers: { 'x-amz-rename-source': 'k' } }),
+    onObject: 'PutObject GetObject DeleteObject',
+  },
+  {
     operation: 'DeleteObject',
     request: () => ({ method: 'DELETE', target: '/k', headers: { 'if-match': '*' } }),
     onObject: 'DeleteObject',

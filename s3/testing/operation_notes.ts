@@ -5,7 +5,7 @@ export const operationNotes: Readonly<Record<string, string>> = {
   CompleteMultipartUpload:
     "With a condition, it answers 409 if the key was written or deleted since the upload began. It doesn't notice that in a served directory, nor an object that came and went without versioning. Checksums of parts may be left out. If the upload chose no algorithm, those that the parts were sent with may be listed. After a second the answer begins early, as in S3, and lacks the headers of version ID and encryption.",
   CopyObject:
-    "After a second the answer begins early, as in S3, and lacks the headers of version ID and encryption. Tags from the source can make a policy deny the copy, but don't meet a condition that requires them: send them with `x-amz-tagging-directive: REPLACE`.",
+    "A copy that [shares its source's bytes](undo.md#copies-without-bytes) also has its ETag and parts. After a second the answer begins early, as in S3, and lacks the headers of version ID and encryption. Tags from the source can make a policy deny the copy, but don't meet a condition that requires them: send them with `x-amz-tagging-directive: REPLACE`.",
   CreateBucket:
     "New buckets have ACLs (`ObjectWriter`) and no public access block, unlike those of S3 since 2023; both can be set. Creating one's own bucket again in us-east-1 keeps its ACL, which S3 resets. It gets 409 if it asks for an object lock that the bucket lacks.",
   DeleteObjects:
@@ -35,6 +35,8 @@ export const operationNotes: Readonly<Record<string, string>> = {
   PutObjectAcl: '`aws-exec-read` gets 501.',
   UploadPart:
     "Ignores encryption headers other than the client's key. An SSE-KMS part that is sent again gets the same ETag, so whoever may list and replace the parts of an open upload can test guesses of their content.",
+  RenameObject:
+    'S3 has it only for directory buckets. Here it works in [any bucket that never had versioning](undo.md#renameobject).',
 };
 
 /** Differences that concern many operations. */

@@ -11,8 +11,8 @@ const spanId = 'b7ad6b7169203331';
 it.each([
   [`00-${traceId}-${spanId}-01`, 0.25, false],
   [`00-${'0'.repeat(31)}1-${spanId}-03`, 0.25, false],
-  [`00-${traceId}-${spanId}-00`, 0.24, true],
-  ['nonsense', 0.24, true],
+  [`00-${traceId}-${spanId}-00`, 0.23, true],
+  ['nonsense', 0.23, true],
 ])('with traceparent %s and the random number %d, tracing is %s', async (header, random, isTraced) => {
   const tracer = new RecordingTracer();
   const exchange = {

@@ -24,7 +24,8 @@ import {
   put,
   ring,
 } from '../../backend/engine/testing/encrypted_objects.ts';
-import { putContent, readContent } from '../../backend/engine/tiers/piece_copy.ts';
+import { putContent } from '../../backend/engine/rows/content_row.ts';
+import { readContent } from '../../backend/engine/tiers/piece_copy.ts';
 import { stagedIds, Staging } from '../../backend/engine/tiers/staging.ts';
 import { recordBackup } from '../../backend/state/backup_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
@@ -659,5 +660,44 @@ describe('with scheduled backups', () => {
     });
     expect(await nextDay()).toBe(0);
     expect(await turns()).toMatchObject({ versions: 3 });
+  });
+});
+
+describe('recoding beside undo', () => {
+  it('gives the new code to what a window keeps, and to each copy', async () => {
+    const store = await open();
+    const { engine } = store;
+    await engine.undo.enable();
+    await put(engine, 'old', content);
+    await engine.copyObject({ ...named('copy'), owner, source: named('old') });
+    await store.set('4+2');
+    await engine.copyObject({ ...named('later'), owner, source: named('old') });
+    expect([await store.codes('copy'), await store.codes('later')]).toEqual(['2+2', '4+2']);
+    const toMs = Date.now();
+    await vi.waitUntil(() => Date.now() > toMs, { interval: 1 });
+    await engine.deleteObject(named('old'));
+    expect(await store.recode(12)).toMatchObject({ state: 'done', versions: 2 });
+    await engine.undo.start({ bucket, toMs });
+    await engine.undo.runNow();
+    expect([await store.codes('old'), await store.codes('copy')]).toEqual(['4+2', '4+2']);
+    expect((await get(engine, 'old')).equals(content)).toBe(true);
+  });
+
+  it('does not miss an object that is renamed while the pass reads', async () => {
+    const store = await changed();
+    const { engine, state } = store;
+    await engine.undo.enable();
+    await engine.undo.setWindow(bucket, 0);
+    const scan = state.scan.bind(state);
+    const spy = vi.spyOn(state, 'scan').mockImplementation(async (request) => {
+      const page = await scan(request);
+      if (request.table !== 'versions' || request.prefix.length > 0) return page;
+      spy.mockRestore();
+      await engine.renameObject({ ...named('new'), source: { key: 'old' }, authorizeBucket: authorize });
+      // As in a longer pass, which has read the new key before the rename and reaches the old one after it.
+      return { ...page, items: [] };
+    });
+    expect(await store.recode(12)).toMatchObject({ state: 'done' });
+    expect(await store.codes('new')).toBe('4+2');
   });
 });

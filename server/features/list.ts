@@ -16,6 +16,7 @@ import { remotes } from './remotes.ts';
 import { comparison, replication } from './replication.ts';
 import { sites } from './sites.ts';
 import { tiers } from './tiers.ts';
+import { undo } from './undo.ts';
 import { dialect } from './dialect.ts';
 
 /** The features of every gateway. Their hooks run, and their warnings are shown, in this order. */
@@ -29,6 +30,7 @@ export const features: readonly Feature<EngineWorker | undefined>[] = [
   migration,
   remotes,
   tiers,
+  undo,
   encryption,
   backups,
   history,

@@ -200,6 +200,7 @@ export async function startGateway(
     configuredBuckets: config.buckets,
     website: config.website,
     tiers: backend.tiers,
+    undo: backend.undo,
     maintenance: {
       version: readVersion,
       inspector: backend.inspector,

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { KeyRegister, keyRowPrefix, neededKeyOf } from '../../backend/content/encryption/key_register.ts';
 import { changeDialect, dialectFreshMs, dialectRow } from '../../backend/state/dialect_row.ts';
+import { undoBarrier } from '../../backend/state/release_barriers.ts';
 import { stateKey } from '../../backend/state/keys.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { encodeRecord } from '../../base/bytes/cbor_record.ts';
@@ -101,8 +102,8 @@ test('only earlier releases take the barrier for a key, and it goes with the dia
   const state = new MemoryState();
   const rows = async () => (await state.scan({ table: 'state', prefix: keyRowPrefix, limit: 9 })).items;
   await gateway(state, 'minio').start();
-  expect((await rows()).map(({ key, value }) => neededKeyOf(key, value))).toEqual([undefined]);
+  expect((await rows()).map(({ key, value }) => neededKeyOf(key, value))).toEqual([undefined, undefined]);
   expect((await new KeyRegister({ state, randomBytes }).read()).needed).toEqual([]);
   await changeDialect(state, { name: 'aws', changedMs: 1 });
-  expect(await rows()).toEqual([]);
+  expect((await rows()).map(({ key }) => Buffer.from(key))).toEqual([Buffer.from(undoBarrier.key)]);
 });

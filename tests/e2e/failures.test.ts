@@ -99,6 +99,9 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
 
   // It comes first, because only the objects of a small store are counted exactly.
   test('objects that lack a shard count as short until they are deleted, also while the node is down', async () => {
+    // What an undo window keeps is repaired like any object.
+    const window = ['admin', 'undo', 'window', 'failures', 'off', '-config', store.configFile];
+    expect(await runInProcess(window)).toMatchObject({ code: 0 });
     await store.cluster.nodes.get(2)?.kill('SIGKILL');
     // The earlier objects lack their shards on this node too.
     const earlier = await vi.waitUntil(short, { timeout: 60_000, interval: 200 });
@@ -108,6 +111,7 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
     const Objects = keys.map((Key) => ({ Key }));
     await gateway(0).send(new DeleteObjectsCommand({ Bucket: 'failures', Delete: { Objects } }));
     await expect.poll(short, { timeout: 60_000, interval: 500 }).toBe(earlier);
+    expect(await runInProcess(window.with(4, 'default'))).toMatchObject({ code: 0 });
   });
 
   test('two shard processes and the leading database killed at once during a download: reads go on', async () => {

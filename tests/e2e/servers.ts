@@ -11,6 +11,7 @@ export interface Store {
   readonly name: string;
   /** Endpoints of its gateways. */
   readonly endpoints: readonly [Endpoint, ...Endpoint[]];
+  readonly configFile: string;
   stop(): Promise<void>;
 }
 
@@ -58,6 +59,7 @@ export async function startDistributed(
   if (first === undefined) throw new Error('the cluster has no gateway');
   return {
     name: 'distributed',
+    configFile: config.file,
     cluster,
     endpoints: [first, ...rest],
     stop: async () => {
@@ -77,6 +79,7 @@ export async function startFilesystem(extra = ''): Promise<Store & { readonly ba
   });
   return {
     name: 'filesystem',
+    configFile: config.file,
     basePath: config.basePath,
     endpoints: [{ url: server.url, caFile: join(config.basePath, 'certs', 'ca.pem') }],
     stop: async () => {

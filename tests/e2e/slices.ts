@@ -15,6 +15,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'service_keys',
     'settings',
     'temporary',
+    'undo',
   ],
   browser: [
     'console/browser',
@@ -25,6 +26,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'console/routes',
     'console/settings',
     'console/transfer',
+    'console/undo',
   ],
   clients: [
     'bad_input',

@@ -23,9 +23,10 @@ test('each member of S3 is handled, refused or harmless', async () => {
   await createBuckets(survey);
   await writeSettings(survey);
   await writeObjects(survey);
+  await rename(survey);
   await listAll(survey);
   await deleteAll(survey);
-  const input = { ...object, Id: 'a', AnnotationName: 'a', RenameSource: 'a', RequestRoute: 'a' };
+  const input = { ...object, Id: 'a', AnnotationName: 'a', RequestRoute: 'a' };
   for (const name of survey.missing) {
     // The SDK signs this one for another service.
     const outcome =
@@ -116,6 +117,28 @@ async function writeInEachWay(survey: Survey, fields: Fields, expected: Fields):
   });
 }
 
+async function rename(survey: Survey): Promise<void> {
+  const Bucket = 'renames';
+  await survey.call('CreateBucket', { Bucket });
+  for (const Key of ['a', 'b']) await survey.call('PutObject', { Bucket, Key, Body: 'text' });
+  const holding = {
+    IfMatch: '*',
+    IfNoneMatch: '"0"',
+    IfModifiedSince: new Date(0),
+    IfUnmodifiedSince: new Date(4e12),
+  };
+  const conditions = ['Source', 'Destination'].flatMap((side) =>
+    Object.entries(holding).map(([name, value]) => [side + name, value] as const),
+  );
+  await survey.call('RenameObject', {
+    Bucket,
+    Key: 'b',
+    RenameSource: 'a',
+    ClientToken: 'once',
+    ...Object.fromEntries(conditions),
+  });
+}
+
 async function listAll(survey: Survey): Promise<void> {
   for (const Key of ['a/a', 'ab', 'ac', 'ad']) {
     for (const name of ['PutObject', 'DeleteObject', 'PutObject', 'CreateMultipartUpload'])
@@ -158,6 +181,7 @@ async function openSurvey(): Promise<Survey> {
     encryption: { readKeyring: async () => Keyring.parse(ring, 'test'), atRest: false },
   });
   onTestFinished(close);
+  await engine.undo.enable();
   await engine.tiers.add({ name: 'COLD', remote: 'far', bucket: 'cold', prefix: '' });
   const { app } = createHarness({
     backend: engine,

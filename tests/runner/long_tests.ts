@@ -15,5 +15,6 @@ export const longTests: readonly string[] = [
   'server/recovery_file/recovery_files.test.ts',
   'server/status/distributed_view.test.ts',
   'tests/contract/filesystem_backend.test.ts',
+  'tests/mobility/undo/play.test.ts',
   'tests/sim/simulation.test.ts',
 ];

@@ -9,7 +9,7 @@ import type { KeyName } from './keyring.ts';
 import { stateKey } from '../../state/keys.ts';
 import { arrayOf, bytes, listOf, oneOf, optional, text, withDefault } from '../../state/fields.ts';
 import { defineRow, type ReadRow } from '../../state/row.ts';
-import { isDialectBarrier } from '../../state/dialect_row.ts';
+import { isReleaseBarrier } from '../../state/release_barriers.ts';
 
 /** Format version of the rows of master keys that may be used to encrypt. */
 const usableVersion = 1;
@@ -251,7 +251,7 @@ export class KeyRegister {
       limit: rowsPerPage,
     })) {
       for (const { key, value } of page.items)
-        if (!isDialectBarrier(key)) rows.push(decodeKeyRow(key, value));
+        if (!isReleaseBarrier(key)) rows.push(decodeKeyRow(key, value));
     }
     return { records: new KeyRecords(rows, history?.row.keys ?? []), history };
   }
@@ -289,7 +289,7 @@ export class KeyRegister {
  */
 export function neededKeyOf(key: Uint8Array, value: Uint8Array): UsedKey | undefined {
   if (Buffer.compare(key.subarray(0, keyRowPrefix.length), keyRowPrefix) !== 0) return undefined;
-  if (isDialectBarrier(key)) return undefined;
+  if (isReleaseBarrier(key)) return undefined;
   const row = readableRow(key, value);
   if (row?.standing === 'retired') return undefined;
   const name = Buffer.from(key.subarray(keyRowPrefix.length));

@@ -22,7 +22,10 @@ export interface RecodeRow {
 export interface RecodePass {
   /** Whether nothing could write with a former code any more when the pass began. */
   readonly isFenced: boolean;
-  readonly table: 'multipart' | 'versions';
+  /** `kept` stands for the entries of the undo windows. */
+  readonly table: 'multipart' | 'versions' | 'kept';
+  /** The token of `movedRow` when the pass began. */
+  readonly moved?: Uint8Array | undefined;
   /** Key of the last row that was handled. */
   readonly after?: Uint8Array | undefined;
   readonly checked: number;
@@ -30,6 +33,14 @@ export interface RecodePass {
   readonly hasFound: boolean;
   readonly left: number;
 }
+
+/** A rename or an undo can put old content behind a running pass. It then changes this row. */
+export const movedRow = defineRow({
+  key: 'recode-moved',
+  kind: 'recode',
+  version: 1,
+  fields: { token: bytes },
+});
 
 export const recodeRow = defineRow<RecodeRow>({
   key: 'recode-progress',
@@ -43,7 +54,8 @@ export const recodeRow = defineRow<RecodeRow>({
     pass: optional(
       mapOf<RecodePass>({
         isFenced: boolean,
-        table: oneOf(['multipart', 'versions']),
+        table: oneOf(['multipart', 'versions', 'kept']),
+        moved: optional(bytes),
         after: optional(bytes),
         checked: integer,
         hasFound: boolean,

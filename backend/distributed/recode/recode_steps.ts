@@ -4,6 +4,9 @@ import type { Authorize } from '../../backend.ts';
 import { ContentMissingError, type Locator } from '../../data_store.ts';
 import type { EngineContext } from '../../engine/context.ts';
 import { keyOfOrdered, uploadIdOfKey } from '../../engine/rows/row_keys.ts';
+import type { ObjectName } from '../../engine/rows/reference_rows.ts';
+import { keptObject, keyOfEntry, undoEntries } from '../../engine/rows/undo_rows.ts';
+import type { MoveRequest } from '../../engine/tiers/version_move.ts';
 import { decodeUpload } from '../../engine/rows/upload_rows.ts';
 import { decodeVersion, type VersionRow } from '../../engine/rows/version_row.ts';
 import { NoSpaceToMoveError } from '../../engine/tiers/move_space.ts';
@@ -32,11 +35,6 @@ export type Outcome =
   | { readonly is: 'recoded'; readonly sizeBytes: number }
   | { readonly is: 'left' | 'later'; readonly why?: string };
 
-interface ObjectName {
-  readonly bucket: string;
-  readonly key: string;
-}
-
 type TurnOptions = StepOptions & {
   readonly codes: StoreCodes;
   /** Whether objects may still be files. */
@@ -63,9 +61,10 @@ export class RecodeSteps {
   }
 
   /** Returns whether a version is known to need no recoding. */
-  async isFine({ value }: Row): Promise<boolean> {
+  async isFine(table: RecodePass['table'], { value }: Row): Promise<boolean> {
     try {
-      return !(await this.#isOld(decodeVersion(value)));
+      const version = versionIn(table, value);
+      return version === undefined || !(await this.#isOld(version));
     } catch {
       // `handle` reads the rows again, and reports the error with the object's name.
       return false;
@@ -75,10 +74,12 @@ export class RecodeSteps {
   /** Recodes a version, or checks an upload. Never rejects, so that one object doesn't hold up the others. */
   async handle(table: RecodePass['table'], row: Row): Promise<Outcome> {
     const { job, signal } = this.#options.run;
-    const bucket = Buffer.from(row.key.subarray(0, row.key.indexOf(0))).toString();
-    const name = { bucket, key: keyOfOrdered(bucket, row.key) };
+    const name = nameIn(table, row);
     try {
-      return await (table === 'versions' ? this.#version(name, row) : this.#upload(name, row));
+      if (table === 'multipart') return await this.#upload(name, row);
+      const version = versionIn(table, row.value);
+      const entryKey = table === 'kept' ? row.key : undefined;
+      return version === undefined ? { is: 'fine' } : await this.#version({ ...name, entryKey }, version);
     } catch (error) {
       if (signal.aborted) return { is: 'later' };
       if (error instanceof NoSpaceToMoveError || error instanceof WeakCopyError)
@@ -114,9 +115,8 @@ export class RecodeSteps {
     return { is: 'fine' };
   }
 
-  async #version(name: ObjectName, { value }: Row): Promise<Outcome> {
+  async #version(name: ObjectName & Pick<MoveRequest, 'entryKey'>, row: VersionRow): Promise<Outcome> {
     const { mover, obstacle, run, hasFiles } = this.#options;
-    const row = decodeVersion(value);
     const { versionId, contentId, storageClass, sizeBytes } = row;
     if (!(await this.#isOld(row))) return { is: 'fine' };
     this.#copyingBytes += sizeBytes;
@@ -172,13 +172,23 @@ export class RecodeSteps {
 }
 
 /** Returns whether a version is known to be so small that many can be copied at once. */
-export function isSmallVersion({ value }: Row): boolean {
+export function isSmallVersion(table: RecodePass['table'], { value }: Row): boolean {
   try {
-    return decodeVersion(value).sizeBytes <= smallBytes;
+    return (versionIn(table, value)?.sizeBytes ?? 0) <= smallBytes;
   } catch {
     // `handle` reports the error with the object's name.
     return false;
   }
+}
+
+function versionIn(table: RecodePass['table'], value: Uint8Array): VersionRow | undefined {
+  return table === 'kept' ? keptObject(undoEntries.decode(value)) : decodeVersion(value);
+}
+
+function nameIn(table: RecodePass['table'], { key, value }: Row): ObjectName {
+  if (table === 'kept') return { bucket: undoEntries.decode(value).bucket, key: keyOfEntry(key) };
+  const bucket = Buffer.from(key.subarray(0, key.indexOf(0))).toString();
+  return { bucket, key: keyOfOrdered(bucket, key) };
 }
 
 /** Returns the test whether a locator names shards with such a code. */

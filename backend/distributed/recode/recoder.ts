@@ -12,7 +12,8 @@ import { isFenced } from '../epochs.ts';
 import { finishRecoding } from '../members/code_changes.ts';
 import type { MemberRegistry } from '../members/member_registry.ts';
 import type { StoreCodes } from '../members/members.ts';
-import { recodeRow, type RecodePass, type RecodeRow } from './recode_row.ts';
+import { undoEntries } from '../../engine/rows/undo_rows.ts';
+import { movedRow, recodeRow, type RecodePass, type RecodeRow } from './recode_row.ts';
 import { isSmallVersion, RecodeSteps, type Outcome, type StepOptions } from './recode_steps.ts';
 import { formerFilesRow, isMigrating, recodedFilesRow } from '../former_files.ts';
 
@@ -33,6 +34,7 @@ const waitMs = 30_000;
 const restMs = { perRow: 10, most: 3_600_000 };
 /** Heads and index entries in table `versions` begin with lower bytes, and all bucket names with higher ones. */
 const beforeBuckets = Uint8Array.of(2);
+const keptRows = { table: 'state', prefix: undoEntries.key } as const;
 const untilMigrated =
   "a bucket is being migrated, and may have objects that only MinIO's files on the first disk hold; see 's3d admin migrate status'";
 
@@ -126,10 +128,11 @@ export class Recoder extends EngineJob {
         'writes that began with a former code may still finish; this usually takes two minutes, and up to 45 after a crash';
       return this.#resting({ ...row, waiting }, fenceMs);
     }
-    // Uploads come first: one that is completed before they are read is among the versions afterwards.
+    const moved = (await movedRow.read(state))?.token;
+    // Uploads become versions, and versions are then kept for undo. In this order, what moves on is still met.
     return this.#page(
       row,
-      { isFenced: fenced, table: 'multipart', checked: 0, hasFound: false, left: 0 },
+      { isFenced: fenced, table: 'multipart', moved, checked: 0, hasFound: false, left: 0 },
       turn,
     );
   }
@@ -137,12 +140,12 @@ export class Recoder extends EngineJob {
   async #page(before: RecodeRow, begun: RecodePass, { steps, run }: Turn): Promise<RecodeRow> {
     const { state, monotonicMs } = this.#context;
     const { table, after: startAfter = beforeBuckets } = begun;
-    const prefix = new Uint8Array(0);
-    const { items, next } = await state.scan({ table, prefix, startAfter, limit: rowsPerPage });
+    const rows = table === 'kept' ? keptRows : { table, prefix: new Uint8Array(0) };
+    const { items, next } = await state.scan({ ...rows, startAfter, limit: rowsPerPage });
     const fine = new Set<Row>();
     let endMs = monotonicMs() + pageMs;
-    await mapConcurrently(table === 'versions' ? items : [], readsAtOnce, async (item) => {
-      if (monotonicMs() <= endMs && (await steps.isFine(item))) fine.add(item);
+    await mapConcurrently(table === 'multipart' ? [] : items, readsAtOnce, async (item) => {
+      if (monotonicMs() <= endMs && (await steps.isFine(table, item))) fine.add(item);
     });
     endMs = monotonicMs() + pageMs;
     let largeMoves = 0;
@@ -152,7 +155,7 @@ export class Recoder extends EngineJob {
       async (item) => {
         if (fine.has(item)) return { is: 'fine' } as const;
         if (monotonicMs() > endMs) return { is: 'later' } as const;
-        const large = table === 'versions' && isSmallVersion(item) ? 0 : 1;
+        const large = table !== 'multipart' && isSmallVersion(table, item) ? 0 : 1;
         largeMoves += large;
         const outcome = await steps.handle(table, item);
         largeMoves -= large;
@@ -174,6 +177,8 @@ export class Recoder extends EngineJob {
     if (row.waiting !== undefined) return this.#resting({ ...row, pass }, waitMs);
     if (pass.after !== undefined) return { ...row, pass };
     if (table === 'multipart') return { ...row, pass: { ...pass, table: 'versions' } };
+    if (table === 'versions' && (await state.scan({ ...keptRows, limit: 1 })).items.length > 0)
+      return { ...row, pass: { ...pass, table: 'kept' } };
     return this.#endPass(row, pass, run);
   }
 
@@ -187,6 +192,8 @@ export class Recoder extends EngineJob {
       return this.#resting(row, Math.min(waitMs + restMs.perRow * pass.checked, restMs.most));
     }
     if (pass.hasFound || !pass.isFenced) return row;
+    const { token = new Uint8Array(0) } = (await movedRow.read(state)) ?? {};
+    if (Buffer.compare(token, pass.moved ?? new Uint8Array(0)) !== 0) return row;
     if (!(await isAbsenceCertain(state, signal)))
       return this.#resting({ ...row, waiting: "the metadata's files have not passed their check" }, waitMs);
     if ((await formerFilesRow.read(state)) !== undefined) {

@@ -9,8 +9,11 @@ import type {
   ListBucketsRequest,
   Owner,
 } from '../../backend.ts';
-import type { Batch, Condition } from '../../../s3db/database.ts';
-import { changeSettings, loadSettings } from '../bucket_settings.ts';
+import type { Batch, Condition, Operation } from '../../../s3db/database.ts';
+import { undoSwitch } from '../../state/undo_switch.ts';
+import { deletedBuckets } from '../rows/undo_rows.ts';
+import { storedAt } from '../store_time.ts';
+import { changeSettings, loadSettings, type LoadedBucket } from '../bucket_settings.ts';
 import { isEncryptedAtRest } from '../content/protection.ts';
 import { checkBucketName } from './bucket_names.ts';
 import { versionedByPairAfter } from './pair_versioning.ts';
@@ -55,7 +58,7 @@ export async function createBucket(
       return { conditions: [], operations: [], result: answerExisting(context, request, existing.row) };
     }
     await context.migration.source?.checkAbsent?.(request.bucket);
-    const empty = newBucket(context, {
+    const empty = await newBucket(context, {
       name: request.bucket,
       owner: request.owner,
       region: request.region,
@@ -74,14 +77,13 @@ export async function createBucket(
       settingPlaces: places,
       sendsDeletions: pairing.sendsDeletions,
       isVersionedByPair,
+      ...(empty.undo && {
+        undo: { ...empty.undo, ...given({ windowMs: await formerWindow(context, empty) }) },
+      }),
     };
     const key = bucketKey(request.bucket);
     return {
-      conditions: [
-        ...(await nothingThere(context, request.bucket)),
-        ...marks.conditions,
-        ...pairing.conditions,
-      ],
+      conditions: [...(await nothingThere(context, empty)), ...marks.conditions, ...pairing.conditions],
       operations: [
         ...operations,
         ...pairing.operations,
@@ -91,6 +93,19 @@ export async function createBucket(
       result: infoOf(row),
     };
   });
+}
+
+/** A client that deletes its bucket and creates it again must not end the window that an operator has set. */
+async function formerWindow(
+  { state }: EngineContext,
+  { name, owner }: BucketRow,
+): Promise<number | undefined> {
+  const deleted = await Array.fromAsync(deletedBuckets(name).scan(state), ({ row }) => row);
+  const [last] = deleted
+    .filter(({ bucket }) => bucket.owner.id === owner.id)
+    .sort((a, b) => b.endedMs - a.endedMs);
+  const windowMs = last?.bucket.undo?.windowMs;
+  return windowMs === 0 ? undefined : windowMs;
 }
 
 interface Pairing extends Batch {
@@ -148,7 +163,7 @@ export async function ensureBucket(context: EngineContext, configured: Configure
       );
     }
     if (existing === undefined) {
-      const empty = newBucket(context, { ...configured, region: context.region });
+      const empty = await newBucket(context, { ...configured, region: context.region });
       const marks = await marksOfNewBucket(context, empty, round);
       const pairing =
         configured.pathname === undefined ? await pairingOfNewBucket(context, empty.name) : noPairing;
@@ -160,11 +175,7 @@ export async function ensureBucket(context: EngineContext, configured: Configure
         isVersionedByPair: versionedByPairAfter(empty, pairing.settings),
       });
       return {
-        conditions: [
-          ...(await nothingThere(context, configured.name)),
-          ...marks.conditions,
-          ...pairing.conditions,
-        ],
+        conditions: [...(await nothingThere(context, empty)), ...marks.conditions, ...pairing.conditions],
         operations: [
           ...operations,
           ...pairing.operations,
@@ -224,10 +235,15 @@ async function makePrivate(context: EngineContext, bucket: string): Promise<void
  * Returns the conditions for a new bucket: no bucket and no uploads exist under its name. Ends the uploads of a deleted
  * bucket first.
  */
-export async function nothingThere(context: EngineContext, bucket: string): Promise<Condition[]> {
+export async function nothingThere(
+  context: EngineContext,
+  { name: bucket, undo }: BucketRow,
+): Promise<Condition[]> {
   await endStrandedUploads(context, bucket);
   return [
     rowUnchanged('buckets', bucketKey(bucket), undefined),
+    // If undo has been turned on meanwhile, that has missed this bucket.
+    ...(undo === undefined ? [undoSwitch.unchanged(undefined)] : []),
     {
       table: 'multipart',
       prefix: orderedPrefix(bucket, ''),
@@ -237,10 +253,10 @@ export async function nothingThere(context: EngineContext, bucket: string): Prom
   ];
 }
 
-export function newBucket(
+export async function newBucket(
   context: EngineContext,
   bucket: Pick<BucketRow, 'name' | 'owner' | 'region' | 'public'>,
-): BucketRow {
+): Promise<BucketRow> {
   return {
     id: mintId(context),
     name: bucket.name,
@@ -250,6 +266,7 @@ export function newBucket(
     createdMs: Math.floor(context.clock()),
     showsAtRest: true,
     settingPlaces: new Map(),
+    ...((await undoSwitch.read(context.state)) && { undo: { sinceMs: 0 } }),
   };
 }
 
@@ -304,6 +321,7 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
         ...changeSettings(bucket.row, everySettingGone(bucket.row)).operations,
         { type: 'delete', table: 'buckets', key: bucket.key },
         endedBucket(bucket.row).put({}),
+        ...keepBucket(context, bucket.row),
         ...restartRoutes(context, bucket.row, undefined),
         ...tellOfBucket(context, bucket.row, 'BucketRemoved:*'),
       ],
@@ -319,6 +337,19 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
       'could not end all uploads of a deleted bucket; the garbage collector will end them',
     );
   }
+}
+
+/** Returns the row from which an undo brings the bucket back. Expiry needs it too, even if the window is off. */
+function keepBucket(context: EngineContext, row: LoadedBucket): Operation[] {
+  if (row.undo === undefined) return [];
+  const endedMs = Math.floor(context.clock());
+  const settings = [...row.settings].map(([name, text]) => ({ name, text }));
+  const bucket = { ...row, settingPlaces: new Map() };
+  return [
+    deletedBuckets(row.name)
+      .at(row.id)
+      .put({ bucket, settings, endedMs, ...storedAt(context, endedMs) }),
+  ];
 }
 
 function everySettingGone(bucket: BucketRow): [BucketSetting, undefined][] {

@@ -99,7 +99,8 @@ export async function findCiphertext(
   signal: AbortSignal | undefined,
 ): Promise<StoredCiphertext> {
   const content = await contentOf(context, contentId);
-  const { sealed } = content?.row ?? {};
+  const { sealed, isWhole, parts: [only] = [] } = content?.row ?? {};
+  if (isWhole === true && only !== undefined) return findCiphertext(context, only.contentId, signal);
   if (content === undefined || sealed?.key === undefined)
     throw new ContentMissingError(`content ${Buffer.from(contentId).toString('hex')} has no ciphertext`);
   return {

@@ -5,7 +5,14 @@ import { ContentMismatchError } from '../../data_store.ts';
 import type { EngineContext } from '../context.ts';
 import { decodeContent, type ContentRow } from '../rows/content_row.ts';
 import { checksumOfPart } from './content_stream.ts';
-import { isDeleted, readDamage, unlistDamage, type Damage, type DamageReport } from './damage_list.ts';
+import {
+  followDamage,
+  readDamage,
+  unlistDamage,
+  updateDamage,
+  type Damage,
+  type DamageReport,
+} from './damage_list.ts';
 import { reportMismatch, verified } from './verification.ts';
 
 const pauses = { firstMs: 5000, longestMs: 600_000 };
@@ -20,10 +27,10 @@ export async function remainingDamage(context: EngineContext): Promise<readonly 
 /** Does what `remainingDamage` does, and also tells whether the list has dropped something. */
 export async function reportDamage(context: EngineContext): Promise<DamageReport> {
   const { objects: list, hasDropped } = await readDamage(context);
-  const areDeleted = await Promise.all(list.map((one) => isDeleted(context, one)));
-  const deleted = list.filter((_, at) => areDeleted[at]).map(({ partId }) => partId);
-  if (deleted.length > 0) await unlistDamage(context, deleted);
-  return { objects: list.filter((_, at) => !areDeleted[at]), hasDropped };
+  const now = await Promise.all(list.map((one) => followDamage(context, one)));
+  const changes = new Map(list.flatMap((one, at) => (now[at] === one ? [] : [[one, now[at]] as const])));
+  if (changes.size > 0) await updateDamage(context, changes);
+  return { objects: now.filter((one) => one !== undefined), hasDropped };
 }
 
 /** Reads the listed objects again in the background, one at a time, and each after ever longer pauses. */

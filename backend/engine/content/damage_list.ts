@@ -5,11 +5,16 @@ import { arrayOf, boolean, bytes, integer, mapOf, optional, text } from '../../s
 import { defineRow, type ValueOf } from '../../state/row.ts';
 import { isAbsenceCertain } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
+import { decodeContent } from '../rows/content_row.ts';
+import { ownerGone, readReferences } from '../rows/reference_rows.ts';
 import { deletedKey } from '../rows/row_keys.ts';
+import { findKept } from '../rows/undo_rows.ts';
 
 /** A further object is listed by the first read that fails once there is room, or by the scrubber of files. */
 export const maxListedDamage = 100;
 const attempts = 5;
+/** Copies of one content that are looked at. With more of them, an entry keeps its former name. */
+const maxCopies = 100;
 
 /** The version of an object that a read belongs to. */
 export interface ReadObject {
@@ -66,9 +71,56 @@ export async function listedDamage(context: Context): Promise<readonly Damage[]>
 }
 
 /** Returns whether the object has been replaced or deleted. */
-export async function isDeleted({ state }: Context, { contentId }: Damage): Promise<boolean> {
-  if ((await state.get('objects', deletedKey(contentId))) !== undefined) return true;
-  return (await state.get('objects', contentId)) === undefined && isAbsenceCertain(state);
+async function isDeleted({ state }: Context, damage: ReadObject): Promise<boolean> {
+  if (await state.exists('objects', deletedKey(damage.contentId))) return true;
+  if (!(await state.exists('objects', damage.contentId))) return isAbsenceCertain(state);
+  // Content outlives its version in an undo window, and as long as copies share it.
+  return (
+    (await state.exists('state', ownerGone(damage.contentId).key)) ||
+    (await findKept(state, damage)) !== undefined
+  );
+}
+
+/**
+ * Returns the entry as it is true now: unchanged while its object exists, and then with the name of a copy that has the same
+ * bytes. Undefined if no object has them any more.
+ */
+export async function followDamage(context: Context, damage: Damage): Promise<Damage | undefined> {
+  const { state } = context;
+  if (!(await isDeleted(context, damage))) return damage;
+  const { contentId, partId, isMismatch } = damage;
+  const row = await state.get('objects', contentId);
+  const sharedFrom = row && decodeContent(row).sharedFrom;
+  for (const shared of [sharedFrom ?? contentId, partId]) {
+    const { holders } = await readReferences(state, shared, maxCopies);
+    const [origin] = holders.flatMap((one) =>
+      shared === sharedFrom && one.origin ? { holder: one.origin, contentId: shared } : [],
+    );
+    for (const { holder, contentId: id } of [...(origin ? [origin] : []), ...holders]) {
+      const copy = holder && { ...holder, contentId: id, partId, isMismatch };
+      if (copy === undefined || !(await isDeleted(context, copy))) return copy ?? damage;
+    }
+    if (holders.length >= maxCopies) return damage;
+  }
+  return undefined;
+}
+
+/** Replaces entries by what `followDamage` has returned for them. */
+export function updateDamage(
+  context: Context,
+  changes: ReadonlyMap<Damage, Damage | undefined>,
+): Promise<void> {
+  return tryChangeList(context, async (list) => ({
+    ...list,
+    objects: list.objects.flatMap((one) => {
+      const [, now = []] = [...changes].find(([old]) => isSameEntry(old, one)) ?? [one, one];
+      return now;
+    }),
+  }));
+}
+
+function isSameEntry(a: Damage, b: Damage): boolean {
+  return bytesEqual(a.partId, b.partId) && bytesEqual(a.contentId, b.contentId);
 }
 
 /** Lists what a read has found. If there is no room, the list records that it has dropped something. */
@@ -105,7 +157,9 @@ async function withDamage(
   if (objects.length < maxListedDamage) return [...objects, damage];
   // The list is pruned only now and then. A list of deleted objects must not hide a new one from `health`.
   const [oldest, ...others] = objects;
-  return oldest !== undefined && (await isDeleted(context, oldest)) ? [...others, damage] : undefined;
+  return oldest !== undefined && (await followDamage(context, oldest)) === undefined
+    ? [...others, damage]
+    : undefined;
 }
 
 export function unlistDamage(context: Context, partIds: readonly Uint8Array[]): Promise<void> {

@@ -6,7 +6,7 @@ export interface Size {
   readonly isInline: boolean;
 }
 
-/** Returns the space that content takes in the metadata or on the disks. */
+/** Returns the space that content takes in the metadata or on the disks. Shared content counts in full for each holder. */
 export async function sizeOf(context: EngineContext, contentId: Uint8Array): Promise<Size> {
   const bytes = await context.state.get('objects', contentId);
   if (bytes === undefined) return { sizeBytes: 0, isInline: true };

@@ -10,8 +10,9 @@ import {
 import { withinRowLocks } from '../../../s3db/locked_rows.ts';
 import { tryBatch } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
-import { decodeContent } from '../rows/content_row.ts';
-import { releaseFromTier } from '../tiers/tier_ledger.ts';
+import { decodeContent, ownedParts } from '../rows/content_row.ts';
+import { leaveTier, releaseFromTier } from '../content/tier_ledger.ts';
+import { disown, isAnyShared, release } from './shared_content.ts';
 
 const removalsAtOnce = 64;
 /** Each content has two rows. */
@@ -34,13 +35,28 @@ export class ContentRemoval {
     this.#signal = signal;
   }
 
-  /** Returns how many of the contents are gone. */
-  async free(garbage: readonly Garbage[]): Promise<number> {
+  /** Returns how many of the contents are gone, or have been left to the copies that share them. */
+  async free(garbage: readonly Omit<Garbage, 'mayBeShared'>[]): Promise<number> {
+    if (garbage.length === 0) return 0;
+    const mayBeShared = await isAnyShared(this.#context, this.#signal);
+    if (mayBeShared === undefined) return 0;
     let freed = 0;
     for (let at = 0; at < garbage.length && !this.#signal.aborted; at += rowsPerBatch) {
-      freed += await this.#dropRows(await this.#removeAll(garbage.slice(at, at + rowsPerBatch)));
+      const some = garbage.slice(at, at + rowsPerBatch);
+      freed += await this.#freeSome(some.map((one) => ({ ...one, mayBeShared })));
     }
     return freed;
+  }
+
+  /**
+   * Content that stays shared comes in a batch of its own. Beside the removal of its last reference, each would count on the
+   * other to free it.
+   */
+  async #freeSome(garbage: readonly Garbage[]): Promise<number> {
+    const removed = await this.#removeAll(garbage);
+    const shared = removed.filter(({ staysShared }) => staysShared === true);
+    const freed = await this.#dropRows(removed.filter(({ staysShared }) => staysShared !== true));
+    return freed + (await this.#dropRows(await this.#removeAll(shared.map(({ garbage }) => garbage))));
   }
 
   /** Removes content, a few items in parallel. What fails stays for the next pass. */
@@ -72,24 +88,31 @@ export class ContentRemoval {
    * the object's own row, because that row lists them.
    */
   async #remove(garbage: Garbage): Promise<FreedContent | undefined> {
-    const { state, data, contents } = this.#context;
-    const row = { table: 'objects', key: garbage.contentId } as const;
+    const context = this.#context;
+    const { state, data, contents } = context;
+    const { contentId, deletedMs, storedMs, mayBeShared } = garbage;
+    const row = { table: 'objects', key: contentId } as const;
     const bytes = await state.get(row.table, row.key);
-    contents.forget(garbage.contentId);
-    if (bytes === undefined) return { ...garbage, unchanged: { ...row, exists: false } };
+    contents.forget(contentId);
+    if (bytes === undefined) return { garbage, unchanged: { ...row, exists: false }, rows: [] };
     const content = decodeContent(bytes);
+    const { locator, tier, sharedFrom } = content;
+    const disowned = mayBeShared && sharedFrom === undefined ? await disown(context, contentId) : undefined;
+    const rows: Batch[] = disowned === undefined ? [] : [disowned];
+    if (disowned?.staysShared === true)
+      return { garbage, staysShared: true, rows: [...rows, await leaveTier(context, { tier, contentId })] };
     // Inline content never moves. A condition on its row would write all its bytes to the database's log once more.
-    if (content.locator !== undefined && data.isInline?.(content.locator) === true) return garbage;
-    const operations = content.locator === undefined ? [] : await data.remove(content.locator);
-    const parts = content.parts ?? [];
+    if (locator !== undefined && data.isInline?.(locator) === true) return { garbage, rows };
+    if (locator !== undefined) rows.push({ conditions: [], operations: await data.remove(locator) });
+    const parts = ownedParts(content).map((id) => ({ contentId: id, deletedMs, storedMs, mayBeShared }));
     for (let at = 0; at < parts.length; at += rowsPerBatch) {
       const some = parts.slice(at, at + rowsPerBatch);
-      const freed = await this.#removeAll(some.map(({ contentId }) => ({ contentId })));
-      if ((await this.#dropRows(freed)) < some.length) return undefined;
+      if ((await this.#freeSome(some)) < some.length) return undefined;
     }
-    const unchanged = { ...row, equals: bytes };
-    if (content.tier === undefined) return { ...garbage, unchanged, operations };
-    return { ...garbage, unchanged, ...(await releaseFromTier(this.#context, { ...garbage, row: content })) };
+    if (sharedFrom !== undefined)
+      rows.push(await release(context, { sharedFrom, holderId: contentId }, garbage));
+    if (tier !== undefined) rows.push(await releaseFromTier(context, { contentId, row: content }));
+    return { garbage, unchanged: { ...row, equals: bytes }, rows };
   }
 
   /** Deletes the metadata rows of removed content. Returns for how many items this succeeded. */
@@ -118,12 +141,13 @@ function dropping(group: readonly FreedContent[]): Batch {
     conditions: [
       essential,
       ...group.flatMap(({ unchanged }) => unchanged ?? []),
-      ...group.flatMap(({ conditions = [] }) => conditions),
+      ...group.flatMap(({ rows }) => rows.flatMap(({ conditions }) => conditions)),
     ],
-    operations: group.flatMap(({ contentId, deletedKey, operations = [] }) => [
-      ...operations,
-      { type: 'delete', table: 'objects', key: contentId },
-      ...(deletedKey === undefined ? [] : [{ type: 'delete' as const, table: 'objects', key: deletedKey }]),
+    operations: group.flatMap(({ garbage: { contentId, deletedKey }, staysShared, rows }) => [
+      ...rows.flatMap(({ operations }) => operations),
+      ...[staysShared === true ? undefined : contentId, deletedKey].flatMap((key): Operation[] =>
+        key === undefined ? [] : [{ type: 'delete', table: 'objects', key }],
+      ),
     ]),
   };
 }
@@ -147,20 +171,26 @@ function* bySize(freed: readonly FreedContent[]): Generator<FreedContent[]> {
   if (group.length > 0) yield group;
 }
 
-export interface Garbage {
+interface Garbage {
   readonly contentId: Uint8Array;
   /**
    * Key of the row that marks the content as deleted. Absent for parts of a deleted object, because only the object has
    * such a row.
    */
   readonly deletedKey?: Uint8Array;
+  /** When it was deleted, by both clocks. */
+  readonly deletedMs: number;
+  readonly storedMs: number;
+  /** False if the store has no references at all. */
+  readonly mayBeShared: boolean;
 }
 
-interface FreedContent extends Garbage {
+interface FreedContent {
+  readonly garbage: Garbage;
+  /** Whether copies still need the content, so that only its mark goes. */
+  readonly staysShared?: true;
   /** Condition that the content's row is as it was read. Absent if the content can't move. */
   readonly unchanged?: Condition;
-  /** Conditions of `operations`. */
-  readonly conditions?: readonly Condition[];
-  /** Operations that queue the removal of what is left. */
-  readonly operations?: readonly Operation[];
+  /** Rows that queue the removal of what is left, and that keep references and tiers up to date. */
+  readonly rows: readonly Batch[];
 }

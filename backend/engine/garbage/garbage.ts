@@ -7,13 +7,17 @@ import { missedBackup, readBackups, type RetainedBackups } from '../../state/bac
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import { partitionCount } from '../../jobs/partitions.ts';
-import { CleanupPass, CompletedUploads } from './garbage_uploads.ts';
+import { CleanupPass, StoredAnswers } from './garbage_uploads.ts';
 import type { EngineContext } from '../context.ts';
 import { ContentSweep, type GarbageHold, type SweepPart } from './garbage_contents.ts';
 import { EngineJob } from '../engine_job.ts';
 import { scarceDelayMs, ScarceSpace, type IsSpaceScarce } from './scarce_space.ts';
 import { SharedTasks } from '../shared_tasks.ts';
 import { deletedPrefix } from '../rows/row_keys.ts';
+import { renameTokens } from '../rows/rename_rows.ts';
+import { undoEntries } from '../rows/undo_rows.ts';
+import { completedUploads } from '../rows/upload_rows.ts';
+import { Expiry } from '../undo/expiry.ts';
 import { abandonStaleCopies } from '../tiers/staging.ts';
 
 const shortestPauseMs = 5000;
@@ -92,14 +96,19 @@ export class GarbageWorker {
   #backoffMs = 0;
   /** Time of the monotonic clock before which scarce space starts no pass. */
   #calmUntilMs = -Infinity;
-  readonly #completed: CompletedUploads;
+  readonly #answers: readonly Pick<StoredAnswers<unknown>, 'forgetOld'>[];
+  readonly #expiry: Expiry;
   readonly #loop: EngineJob;
   readonly #shared: SharedTasks;
   readonly #watch: WorkLoop;
 
   constructor(options: GarbageOptions) {
     this.#context = options.context;
-    this.#completed = new CompletedUploads(options.context);
+    this.#answers = [
+      new StoredAnswers(options.context, completedUploads, ({ lastModifiedMs }) => lastModifiedMs),
+      new StoredAnswers(options.context, renameTokens, ({ atMs }) => atMs),
+    ];
+    this.#expiry = new Expiry(options.context);
     this.#delayMs = options.delayMs;
     this.#leastDelayMs = options.hasOtherGateways === true ? scarceDelayMs : 0;
     this.#keepForBackupBytes = options.keepForBackupBytes;
@@ -152,6 +161,17 @@ export class GarbageWorker {
     this.#loop.wake();
   }
 
+  /** Starts a pass that reads all garbage, because some of it has become due at once. */
+  hurry(): void {
+    this.#restsUntilMs = -Infinity;
+    this.#loop.wake();
+  }
+
+  /** Returns the delay that is in effect now. */
+  readDelayMs(): Promise<number> {
+    return this.#readDelayMs();
+  }
+
   /** Makes one pass over all garbage. Resolves with false if another gateway is collecting garbage. */
   runNow(): Promise<boolean> {
     this.#isRequested = true;
@@ -170,8 +190,11 @@ export class GarbageWorker {
     const space = this.#delayMs > scarceDelayMs ? this.#space : undefined;
     if (space === undefined || space.isSettling || monotonicMs() < this.#calmUntilMs) return;
     // Without garbage, the disks need not be asked.
-    const { items } = await state.scan({ table: 'objects', prefix: deletedPrefix(), limit: 1 });
-    if (items.length === 0) space.reset();
+    const pages = await Promise.all([
+      state.scan({ table: 'objects', prefix: deletedPrefix(), limit: 1 }),
+      state.scan({ table: 'state', prefix: undoEntries.key, limit: 1 }),
+    ]);
+    if (pages.every(({ items }) => items.length === 0)) space.reset();
     else if ((await space.check()).size > 0) this.#loop.wake();
   }
 
@@ -199,7 +222,7 @@ export class GarbageWorker {
     const isRequested = this.#isRequested;
     this.#isRequested = false;
     await new CleanupPass(this.#context, run).run();
-    await this.#completed.forgetOld(run);
+    for (const answers of this.#answers) await answers.forgetOld(run);
     if (await this.#isHalted()) return;
     await abandonStaleCopies(this.#context);
     const startMs = this.#context.monotonicMs();
@@ -207,14 +230,15 @@ export class GarbageWorker {
     const delayMs = this.#delayMs;
     const mayStep = delayMs > scarceDelayMs && (isRequested || this.#space?.isSettling === false);
     const early = mayStep ? await this.#space?.nextStep() : undefined;
-    if (startMs < this.#restsUntilMs && !isRequested && early === undefined) return;
-    const hold = await this.#hold();
     const isUrgent = early !== undefined;
+    const hold = await this.#hold();
     const current = this.#whileCurrent(run, {
       delayMs,
       hold,
       endsIfScarce: !isUrgent && delayMs > scarceDelayMs,
     });
+    const { hasExpired, hasYielded } = await this.#expiry.run(current, { delayMs, isRequested, early });
+    if (startMs < this.#restsUntilMs && !isRequested && !hasExpired && !isUrgent) return;
     const guards = { delayMs, ...given({ sinceMs: hold?.sinceMs }), ...(isUrgent && { isUrgent }) };
     const result = await new ContentSweep(this.#context, {
       ...current,
@@ -227,7 +251,7 @@ export class GarbageWorker {
       early,
       share: (parts) => this.#share(current, { parts, guards }),
     }).run();
-    if (result.hasFreedEarly) this.#space?.stepTaken();
+    if (result.hasFreedEarly || hasYielded) this.#space?.stepTaken();
     this.#backoffMs = pausePerFruitless * result.fruitlessMs;
     if (delayMs === this.#delayMs)
       this.#restsUntilMs = startMs + Math.min(result.restMs, delayMs * longestRest);

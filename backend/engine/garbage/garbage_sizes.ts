@@ -4,6 +4,7 @@ import { tryBatch } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { sizeOf, type Size } from '../content/stored_size.ts';
 import { encodeDeleted, type DeletedRow } from '../rows/deleted_row.ts';
+import { isUsedByOthers } from './shared_content.ts';
 
 const rowsAtOnce = 500;
 
@@ -16,7 +17,8 @@ export interface DeletedContent extends DeletedRow {
   readonly storedMs: number;
 }
 
-export type MeasuredContent = DeletedContent & Size;
+/** If `isStillUsed`, other objects have its bytes for now, so it counts as empty and its size isn't stored. */
+export type MeasuredContent = DeletedContent & Size & { readonly isStillUsed?: true };
 
 /** Returns whether measured garbage is in a tier: neither in the metadata nor on the disks. Its removal frees no space here. */
 export function isInTier({ sizeBytes, isInline }: DeletedContent): boolean {
@@ -33,7 +35,10 @@ export async function measure(
     const some = garbage.slice(at, at + rowsAtOnce).map(async (content) => {
       const { contentId, sizeBytes, isInline } = content;
       if (sizeBytes !== undefined && isInline !== undefined) return { ...content, sizeBytes, isInline };
-      return { ...content, ...(await sizeOf(context, contentId)) };
+      const size = await sizeOf(context, contentId);
+      return size.isInline || size.sizeBytes === 0 || !(await isUsedByOthers(context, contentId))
+        ? { ...content, ...size }
+        : { ...content, ...size, sizeBytes: 0, isStillUsed: true as const };
     });
     measured.push(...(await Promise.all(some)));
   }
@@ -42,18 +47,30 @@ export async function measure(
 
 /** Stores the sizes in the rows that mark the content as deleted, so that each is looked up only once. */
 export async function noteSizes(context: EngineContext, garbage: readonly MeasuredContent[]): Promise<void> {
-  const news = garbage.flatMap(
-    ({ deletedKey: key, value, deletedMs, storedMs, sizeBytes, isInline, isMoved, isRecoded, isUrgent }) => {
-      const next = encodeDeleted({
+  const news = garbage
+    .filter(({ isStillUsed }) => isStillUsed !== true)
+    .flatMap(
+      ({
+        deletedKey: key,
+        value,
         deletedMs,
         storedMs,
         sizeBytes,
         isInline,
-        ...given({ isMoved, isRecoded, isUrgent }),
-      });
-      return Buffer.compare(next, value) === 0 ? [] : { key, value, next };
-    },
-  );
+        isMoved,
+        isRecoded,
+        isUrgent,
+      }) => {
+        const next = encodeDeleted({
+          deletedMs,
+          storedMs,
+          sizeBytes,
+          isInline,
+          ...given({ isMoved, isRecoded, isUrgent }),
+        });
+        return Buffer.compare(next, value) === 0 ? [] : { key, value, next };
+      },
+    );
   for (let at = 0; at < news.length; at += maxRowLocks)
     await replace(context, news.slice(at, at + maxRowLocks));
 }

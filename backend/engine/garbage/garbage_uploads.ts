@@ -13,12 +13,13 @@ import { endedBuckets, finishEndedBucket } from '../buckets/ended_buckets.ts';
 import { makeGarbage } from '../versions/version_change.ts';
 import { scanParts } from '../uploads/read_parts.ts';
 import { uploadIdOfState } from '../rows/row_keys.ts';
-import { decodeContent } from '../rows/content_row.ts';
-import { completedUploads, uploadCleanups } from '../rows/upload_rows.ts';
+import type { StateRow } from '../../state/row.ts';
+import { decodeContent, ownedParts } from '../rows/content_row.ts';
+import { uploadCleanups } from '../rows/upload_rows.ts';
 
 const rowsPerPage = 100;
 const partsPerBatch = maxRowLocks;
-/** Time for which a repeated Complete request gets the same response as the first one. */
+/** Time for which a repeated request gets the same response as the first one. */
 const completedMemoryMs = 60 * 60 * 1000;
 /** Minimum time between two searches for old responses, because each one reads all responses of the last hour. */
 const completedPauseMs = 5 * 60 * 1000;
@@ -95,18 +96,22 @@ export class CleanupPass {
     if (contentId === undefined) return new Set();
     const bytes = await this.#context.state.get('objects', contentId);
     if (bytes === undefined) return (await this.#isAbsenceCertain()) ? new Set() : undefined;
-    return new Set((decodeContent(bytes).parts ?? []).map((part) => nameOf(part.contentId)));
+    return new Set(ownedParts(decodeContent(bytes)).map(nameOf));
   }
 }
 
-/** Deletes the stored responses of CompleteMultipartUpload after an hour. */
-export class CompletedUploads {
+/** Deletes what was stored for the repetition of a request after an hour. */
+export class StoredAnswers<Answer> {
   readonly #context: EngineContext;
+  readonly #rows: StateRow<Answer>;
+  readonly #timeOf: (answer: Answer) => number;
   /** Time when the next response can be old enough. */
   #nextMs = -Infinity;
 
-  constructor(context: EngineContext) {
+  constructor(context: EngineContext, rows: StateRow<Answer>, timeOf: (answer: Answer) => number) {
     this.#context = context;
+    this.#rows = rows;
+    this.#timeOf = timeOf;
   }
 
   async forgetOld(run: LeasedRun): Promise<void> {
@@ -116,15 +121,15 @@ export class CompletedUploads {
     if (nowMs < this.#nextMs && this.#nextMs <= nowMs + completedMemoryMs) return;
     let oldestMs = nowMs;
     let forgotten = 0;
-    const request = { table: 'state', prefix: completedUploads.key, limit: responsesPerPage } as const;
+    const request = { table: 'state', prefix: this.#rows.key, limit: responsesPerPage } as const;
     for await (const page of scanPages(state, request)) {
       if (run.signal.aborted || !(await run.keep())) return;
       const operations: Operation[] = [];
       for (const { key, value } of page.items) {
-        const { lastModifiedMs } = completedUploads.decode(value);
+        const atMs = this.#timeOf(this.#rows.decode(value));
         // A time in the future was recorded by a clock that was wrong then.
-        if (Math.abs(nowMs - lastModifiedMs) >= completedMemoryMs) operations.push(deleteRow(key));
-        else oldestMs = Math.min(oldestMs, lastModifiedMs);
+        if (Math.abs(nowMs - atMs) >= completedMemoryMs) operations.push(deleteRow(key));
+        else oldestMs = Math.min(oldestMs, atMs);
       }
       await tryInBatches(state, { conditions: [], operations });
       forgotten += operations.length;

@@ -6,8 +6,15 @@ import type {
   ObjectCopied,
   ObjectMetadata,
   ObjectSource,
+  Tags,
 } from '../../backend.ts';
-import { checksumField, ingest } from '../content/ingest.ts';
+import { commit, type Proposal } from '../commit.ts';
+import { checkNotBlocked } from '../content/blocked_encryption.ts';
+import { canShare } from '../content/sharing.ts';
+import { replaceCurrent, shownVersionId } from '../versions/current_version.ts';
+import { expirationField } from '../versions/expiration.ts';
+import { shareForCopy } from './shared_copy.ts';
+import { checkSize, checksumField, ingest } from '../content/ingest.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { findObject, openObject, type FoundObject } from './get_object.ts';
 import { contentIdOf, mintId } from '../ids.ts';
@@ -15,14 +22,17 @@ import { endStream } from '../../../base/async/owned_stream.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkLockAsked } from '../versions/object_lock.ts';
 import { checkSourcePreconditions, checkWritePreconditions } from './preconditions.ts';
-import { protectionOf } from '../content/protection.ts';
+import { encryptionField, protectionOf } from '../content/protection.ts';
 import { commitContent, ownershipOf } from './commit_content.ts';
 import { storageClassOf } from './storage_classes.ts';
 import { readTarget } from '../versions/targets.ts';
 import { bucketEncryption } from '../../content/encryption/bucket_encryption.ts';
 import { maxWriteBytes } from '../../write_limits.ts';
 
-/** Copies an object by reading its content and writing it again. The copy has no parts, even if the source has. */
+/**
+ * Copies an object. If it can, the copy shares the source's bytes, and has its ETag and parts. Otherwise the content is
+ * read and written again, and the copy has no parts.
+ */
 export async function copyObject(context: EngineContext, request: CopyObjectRequest): Promise<ObjectCopied> {
   checkKey(request.key);
   const { source } = request;
@@ -53,6 +63,13 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
       `The specified copy source is larger than the maximum allowable size for a copy source: ${maxBytes}`,
     );
   }
+  const shared = canShare(context, target.bucket.row)
+    ? await commit(context, (round) => proposeShared(context, { ...request, storageClass }, round))
+    : undefined;
+  if (shared !== undefined) {
+    context.wakeGarbage();
+    return shared;
+  }
   const { found, body } = await openObject(context, asked, checkSourcePreconditions);
   const algorithm = request.checksumAlgorithm ?? algorithmOf(found);
   const metadata = metadataOfCopy(request, found.head.metadata);
@@ -72,19 +89,77 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
       signal: request.signal,
     }),
   );
-  const tags = request.tags ?? ((found.head.tags?.size ?? 0) > 0 ? found.head.tags : request.fallbackTags);
   const written = await commitContent(context, {
     ...request,
     event: 'ObjectCreated:Copy',
     storageClass,
     metadata,
-    ...given({ tags }),
+    ...given({ tags: tagsOfCopy(request, found) }),
     target,
     content,
     ...checksumField(content, algorithm),
   });
   const sourceVersionId = found.head.versionId;
   return sourceVersionId === undefined ? written : { ...written, sourceVersionId };
+}
+
+/** Returns the batch of a copy without bytes. Its result is undefined if the bytes must be copied. */
+async function proposeShared(
+  context: EngineContext,
+  request: CopyObjectRequest & { readonly storageClass: string },
+  round: number,
+): Promise<Proposal<ObjectCopied | undefined>> {
+  const { key, storageClass, checksumAlgorithm } = request;
+  const target = await readTarget(context, request);
+  const bucket = target.bucket.row;
+  checkWritePreconditions(request.preconditions, target.current?.row);
+  const asked = sourceRequest(request.source, request.signal);
+  const found = await findObject(context, asked, checkSourcePreconditions);
+  const { etag, sizeBytes, checksum, versionId: sourceVersionId } = found.head;
+  const metadata = metadataOfCopy(request, found.head.metadata);
+  const ownership = ownershipOf(request, bucket);
+  const protection = await protectionOf(context, {
+    ...{ asked: request.encryption, writer: request.owner },
+    ...{ bucket, storageClass, metadata },
+  });
+  // A client that names an algorithm gets a checksum of the whole object.
+  const hasChecksum =
+    checksum !== undefined &&
+    (checksumAlgorithm === undefined ||
+      (checksumAlgorithm === checksum.algorithm && checksum.type === 'FULL_OBJECT'));
+  const copy = { found, bucket, key, owner: ownership.owner, storageClass, protection, round };
+  const share = hasChecksum ? await shareForCopy(context, copy) : undefined;
+  if (share === undefined) return { conditions: [], operations: [], result: undefined };
+  checkSize(sizeBytes, context.maxObjectBytes());
+  checkNotBlocked(bucket, share.row.sse);
+  const { metadata: _, ...place } = share.row;
+  const { conditions, operations, row, growth } = await replaceCurrent(context, target, {
+    ...{ contentId: share.contentId, sizeBytes, etag, ...ownership, metadata, storageClass, place },
+    ...given({ checksum, tags: tagsOfCopy(request, found), lock: request.lock }),
+  });
+  return {
+    conditions: [...conditions, ...share.conditions],
+    operations: [...operations, ...share.operations(row.versionId)],
+    changes: [
+      {
+        ...{ event: 'ObjectCreated:Copy', bucket, key, atMs: row.mtimeMs, growth },
+        made: { sizeBytes, etag, metadata },
+        ...shownVersionId(row),
+        ...given({ origin: request.origin }),
+      },
+    ],
+    result: {
+      ...{ etag, sizeBytes, lastModifiedMs: row.mtimeMs },
+      ...shownVersionId(row),
+      ...expirationField(context, bucket, { key, row }),
+      ...encryptionField(share.row.sse),
+      ...given({ checksum, sourceVersionId }),
+    },
+  };
+}
+
+function tagsOfCopy(request: CopyObjectRequest, { head }: FoundObject): Tags | undefined {
+  return request.tags ?? ((head.tags?.size ?? 0) > 0 ? head.tags : request.fallbackTags);
 }
 
 /** Returns the metadata of a copy. Where the source redirects to on a website is never copied, as in S3. */

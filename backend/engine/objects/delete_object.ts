@@ -50,7 +50,7 @@ export async function deleteObject(
   context: EngineContext,
   request: DeleteObjectRequest,
 ): Promise<ObjectDeleted> {
-  const deleted = await commit(context, () => propose(context, request));
+  const deleted = await commit(context, () => proposeDeletion(context, request));
   context.wakeGarbage();
   return deleted;
 }
@@ -64,7 +64,7 @@ export async function deleteObjects(
     context,
     requests.map((request) => ({
       object: `${request.bucket}/${request.key}`,
-      attempt: (current: EngineContext) => propose(current, request),
+      attempt: (current: EngineContext) => proposeDeletion(current, request),
     })),
   );
   context.wakeGarbage();
@@ -78,7 +78,10 @@ export async function deleteObjects(
   );
 }
 
-function propose(context: EngineContext, request: DeleteObjectRequest): Promise<Proposal<ObjectDeleted>> {
+export function proposeDeletion(
+  context: EngineContext,
+  request: DeleteObjectRequest,
+): Promise<Proposal<ObjectDeleted>> {
   checkKey(request.key);
   const { versionId, replicated } = request;
   if (replicated !== undefined) {

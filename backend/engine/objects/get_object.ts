@@ -17,7 +17,8 @@ import { findVersion } from '../versions/find_version.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkReaderKey, encryptionField } from '../content/protection.ts';
 import { checkReadPreconditions, type ConditionedObject } from './preconditions.ts';
-import type { ContentRow, PartOfContent } from '../rows/content_row.ts';
+import type { BucketRow } from '../rows/bucket_row.ts';
+import { shownParts, type ContentRow, type PartOfContent } from '../rows/content_row.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { createdMs } from '../versions/withdrawn.ts';
 import { versioningOf } from '../versions/versioning.ts';
@@ -40,6 +41,7 @@ export async function getObject(context: EngineContext, request: GetObjectReques
 }
 
 export interface FoundObject {
+  readonly bucket: BucketRow;
   readonly head: ObjectHead;
   readonly version: VersionRow;
   readonly content: OpenedContent;
@@ -98,7 +100,7 @@ export async function findObject(
   checkKey(request.key);
   for (let attempt = 1; ; attempt++) {
     const { bucket, version } = await findVersion(context, request);
-    checkPreconditions(request.preconditions, { etag: version.etag, mtimeMs: createdMs(version) });
+    checkPreconditions(request.preconditions, { ...version, mtimeMs: createdMs(version) });
     const content = await contentOf(context, version.contentId);
     if (content !== undefined) {
       const isKeyless =
@@ -114,6 +116,7 @@ export async function findObject(
       if (!isKeyless) checkReaderKey(content.row.sse, request.customerKey);
       const versioned = versioningOf(bucket.row) !== 'Never';
       return {
+        bucket: bucket.row,
         version,
         content,
         isKeyless,
@@ -135,6 +138,7 @@ function withoutChecksum({ checksum: _, ...content }: ContentRow): ContentRow {
 function headOf(request: HeadObjectRequest, version: VersionRow, content: ContentRow): ObjectHead {
   const range = rangeOf(request, content);
   const checksum = checksumFor(request, content);
+  const parts = shownParts(content);
   return {
     key: request.key,
     sizeBytes: version.sizeBytes,
@@ -146,10 +150,10 @@ function headOf(request: HeadObjectRequest, version: VersionRow, content: Conten
     ...(version.withdrawn === undefined ? {} : { isWithdrawn: true }),
     ...encryptionField(content.sse),
     ...given({ tags: version.tags, lock: version.lock, replicationStatus: version.replication, checksum }),
-    ...(content.parts === undefined ? {} : { partsCount: content.parts.length }),
-    ...(content.parts === undefined || request.parts === undefined
+    ...(parts === undefined ? {} : { partsCount: parts.length }),
+    ...(parts === undefined || request.parts === undefined
       ? {}
-      : { parts: partPage(content.parts, { ...request.parts, checksum }) }),
+      : { parts: partPage(parts, { ...request.parts, checksum }) }),
     ...given({ range }),
   };
 }

@@ -1,10 +1,13 @@
-import type { DeleteObjectRequest, Preconditions } from '../../backend.ts';
+import type { DeleteObjectRequest, Preconditions, RenameObjectRequest } from '../../backend.ts';
 import { refuse } from '../context.ts';
 
 /** Fields of an object that conditional headers check. */
 export interface ConditionedObject {
   readonly etag: string;
   readonly mtimeMs: number;
+  /** See `VersionRow`. */
+  readonly placedMs?: number;
+  readonly replication?: string;
 }
 
 /**
@@ -87,6 +90,25 @@ export function checkDeletePreconditions(
   }
 }
 
+/**
+ * Checks the conditions of RenameObject on both keys. All must hold. Only `If-Match` and `If-Modified-Since` need the
+ * target to exist.
+ * @throws BackendError PreconditionFailed
+ */
+export function checkRenamePreconditions(
+  request: Pick<RenameObjectRequest, 'preconditions' | 'source'>,
+  { source, target }: { readonly source: ConditionedObject; readonly target: ConditionedObject | undefined },
+): void {
+  const ofSource = failedReadCondition({ ...request.source.preconditions, mustAllHold: true }, source);
+  if (ofSource !== undefined) refusePrecondition(`x-amz-rename-source-${ofSource.toLowerCase()}`);
+  const { preconditions = {} } = request;
+  if (target === undefined && preconditions.ifMatch !== undefined) refusePrecondition('If-Match');
+  if (target === undefined && preconditions.ifModifiedSinceMs !== undefined)
+    refusePrecondition('If-Modified-Since');
+  const ofTarget = target && failedReadCondition({ ...preconditions, mustAllHold: true }, target);
+  if (ofTarget !== undefined) refusePrecondition(ofTarget);
+}
+
 type ReadCondition = 'If-Match' | 'If-Unmodified-Since' | 'If-None-Match' | 'If-Modified-Since';
 
 function failedReadCondition(
@@ -95,13 +117,24 @@ function failedReadCondition(
 ): ReadCondition | undefined {
   if (conditions === undefined) return undefined;
   const { ifMatch, ifNoneMatch, ifModifiedSinceMs, ifUnmodifiedSinceMs } = conditions;
-  const modifiedMs = wholeSeconds(object.mtimeMs);
   const timeCounts = (etags: unknown): boolean => etags === undefined || conditions.mustAllHold === true;
   if (ifMatch !== undefined && !matches(ifMatch, object.etag)) return 'If-Match';
-  if (timeCounts(ifMatch) && modifiedMs > (ifUnmodifiedSinceMs ?? Infinity)) return 'If-Unmodified-Since';
+  if (timeCounts(ifMatch) && isModifiedSince(object, ifUnmodifiedSinceMs ?? Infinity))
+    return 'If-Unmodified-Since';
   if (ifNoneMatch !== undefined && matches(ifNoneMatch, object.etag)) return 'If-None-Match';
-  if (timeCounts(ifNoneMatch) && modifiedMs <= (ifModifiedSinceMs ?? -Infinity)) return 'If-Modified-Since';
+  if (timeCounts(ifNoneMatch) && !isModifiedSince(object, ifModifiedSinceMs ?? -Infinity))
+    return 'If-Modified-Since';
   return undefined;
+}
+
+/** A rename or an undo can give a key an older time. A client with a date in between has cached another object. */
+function isModifiedSince(
+  { mtimeMs, placedMs = mtimeMs, replication }: ConditionedObject,
+  sinceMs: number,
+): boolean {
+  const modifiedMs = wholeSeconds(mtimeMs);
+  if (modifiedMs >= sinceMs) return modifiedMs > sinceMs;
+  return replication !== 'REPLICA' && wholeSeconds(placedMs) >= sinceMs;
 }
 
 function matches(etags: readonly string[], etag: string): boolean {

@@ -10,6 +10,8 @@ const EXTENDED = 2;
 const CONTINUED = 3;
 /** The same for format version 9. An older program would ignore the fence of a paired site, and pass on no deletions. */
 const PAIRED = 4;
+/** The same for format version 16. An older program would keep nothing of what it deletes. */
+const UNDO = 5;
 
 /** Row of table `buckets`. */
 export interface BucketRow extends BucketInfo {
@@ -31,6 +33,15 @@ export interface BucketRow extends BucketInfo {
   readonly sendsDeletions?: boolean;
   /** See `Bucket`. An earlier release drops it with any change, so it never outlasts an owner's request for versioning. */
   readonly isVersionedByPair?: boolean;
+  /** Present once the store has undo. The bucket's versions may then share their content. */
+  readonly undo?: UndoWindow;
+}
+
+export interface UndoWindow {
+  /** Time for which deleted versions are kept, if an operator has set it. Absent: `[gc] delay`, while there is space. */
+  readonly windowMs?: number;
+  /** When the window was turned on; 0 if the bucket was created with it. */
+  readonly sinceMs: number;
 }
 
 /** Text of a setting. For a long text, the digest with which its row in `settings` is found. */
@@ -41,14 +52,15 @@ export function encodeBucket(row: BucketRow): Uint8Array {
   const isExtended =
     row.hasForeignIds ?? (row.settingPlaces.has('migration') || row.settingPlaces.has('replication'));
   const version = isContinued(row) ? CONTINUED : isExtended ? EXTENDED : VERSION;
-  return encodeRecord(row.settingPlaces.has('site') || row.sendsDeletions === true ? PAIRED : version, {
+  const isPaired = row.settingPlaces.has('site') || row.sendsDeletions === true;
+  return encodeRecord(row.undo === undefined ? (isPaired ? PAIRED : version) : UNDO, {
     id: row.id,
     name: row.name,
     owner: { ...row.owner },
     createdMs: row.createdMs,
     region: row.region,
     public: row.public,
-    ...given({ showsAtRest: row.showsAtRest, hasForeignIds: row.hasForeignIds }),
+    ...given({ showsAtRest: row.showsAtRest, hasForeignIds: row.hasForeignIds, undo: row.undo }),
     ...(row.sendsDeletions === true ? { sendsDeletions: true } : {}),
     ...(row.isVersionedByPair === true ? { isVersionedByPair: true } : {}),
     ...(row.settingPlaces.size === 0 ? {} : { settings: Object.fromEntries(row.settingPlaces) }),
@@ -62,7 +74,8 @@ function isContinued({ settingPlaces }: BucketRow): boolean {
 }
 
 export function decodeBucket(bytes: Uint8Array): BucketRow {
-  const fields = decodeRecord(bytes, { kind: 'bucket', newest: PAIRED });
+  const fields = decodeRecord(bytes, { kind: 'bucket', newest: UNDO });
+  const undo = fields.optionalMap('undo');
   return {
     id: fields.bytes('id'),
     name: fields.text('name'),
@@ -74,6 +87,9 @@ export function decodeBucket(bytes: Uint8Array): BucketRow {
     ...(fields.has('hasForeignIds') ? { hasForeignIds: true } : {}),
     ...(fields.has('sendsDeletions') ? { sendsDeletions: true } : {}),
     ...(fields.has('isVersionedByPair') ? { isVersionedByPair: true } : {}),
+    ...(undo && {
+      undo: { sinceMs: undo.integer('sinceMs'), ...given({ windowMs: undo.optionalInteger('windowMs') }) },
+    }),
     settingPlaces: settingPlacesOf(fields.optionalMap('settings')),
   };
 }

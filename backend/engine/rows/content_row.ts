@@ -1,4 +1,5 @@
 import { given } from '../../../base/given.ts';
+import type { Operation } from '../../../s3db/database.ts';
 import type { Checksum, ObjectMetadata } from '../../backend.ts';
 import { sseOf, type SseRow } from '../../content/encryption/sse_row.ts';
 import { sealedOf, sealedRecord, type SealedRow } from '../../content/frames/sealed_row.ts';
@@ -13,6 +14,8 @@ import { checksumOf, metadataOf, metadataRecord } from './shared_fields.ts';
 const VERSION = 1;
 /** Record version of the rows that a program without format version 3 would misread. It refuses them instead. */
 const EXTENDED = 2;
+/** The same for format version 16. An older program would free pieces that the row only shares. */
+const SHARED = 3;
 
 /** Object in a remote that has the stored bytes of some content. */
 export interface RemotePlace {
@@ -45,6 +48,10 @@ export interface PartOfContent {
   /** Raw bytes of the part's checksum, computed with the object's algorithm. */
   readonly checksum?: Uint8Array;
   readonly partNumber: number;
+  /** Value of the part's ETag, which a copy of the part gets too. Absent in a store without undo. */
+  readonly md5?: Uint8Array;
+  /** If the part was copied: the content row that the object owns in its place, and that has the reference to it. */
+  readonly holderId?: Uint8Array;
 }
 
 /** Row in `objects` under the 32-byte content ID. It contains what listings don't show. */
@@ -56,6 +63,10 @@ export interface ContentRow {
   /** Name of the tier that has the bytes, or those of all parts. */
   readonly tier?: string;
   readonly parts?: readonly PartOfContent[];
+  /** Content that owns the parts, if this row only has a reference to it. */
+  readonly sharedFrom?: Uint8Array;
+  /** Whether the only part is an object that was written at once. Clients then see no parts. */
+  readonly isWhole?: true;
   /** How the stored bytes were compressed and encrypted. Absent if they are stored unchanged. */
   readonly sealed?: SealedRow;
   /** Encryption as shown to clients. */
@@ -67,21 +78,34 @@ export interface ContentRow {
 
 export function encodeContent(row: ContentRow): Uint8Array {
   const isExtended = (row.remote ?? row.tier ?? row.sealed?.key?.boundTo) !== undefined;
-  return encodeRecord(isExtended ? EXTENDED : VERSION, {
+  const isShared = (row.sharedFrom ?? row.isWhole) !== undefined || row.parts?.some((part) => part.holderId);
+  return encodeRecord(isShared === true ? SHARED : isExtended ? EXTENDED : VERSION, {
     ...row,
-    parts: row.parts?.map((part) => [
-      part.contentId,
-      part.sizeBytes,
-      part.partNumber,
-      ...(part.checksum === undefined ? [] : [part.checksum]),
-    ]),
+    parts: row.parts?.map(({ contentId, sizeBytes, partNumber, checksum, md5, holderId }) => {
+      const fields = [contentId, sizeBytes, partNumber, checksum ?? null, md5 ?? null, holderId ?? null];
+      return fields.slice(0, fields.findLastIndex((field) => field !== null) + 1);
+    }),
     metadata: row.metadata === undefined ? undefined : metadataRecord(row.metadata),
     sealed: row.sealed === undefined ? undefined : sealedRecord(row.sealed),
   });
 }
 
+export function putContent(contentId: Uint8Array, row: ContentRow): Operation {
+  return { type: 'put', table: 'objects', key: contentId, value: encodeContent(row) };
+}
+
+/** Returns the parts that clients see. */
+export function shownParts(row: Pick<ContentRow, 'parts' | 'isWhole'>): ContentRow['parts'] {
+  return row.isWhole === true ? undefined : row.parts;
+}
+
+/** Returns the content rows that go when this one goes. */
+export function ownedParts({ parts = [], sharedFrom }: ContentRow): Uint8Array[] {
+  return sharedFrom === undefined ? parts.map(({ contentId, holderId }) => holderId ?? contentId) : [];
+}
+
 export function decodeContent(bytes: Uint8Array): ContentRow {
-  const fields = decodeRecord(bytes, { kind: 'content', newest: EXTENDED });
+  const fields = decodeRecord(bytes, { kind: 'content', newest: SHARED });
   const locator = fields.optionalBytes('locator');
   const parts = fields.optionalArray('parts');
   const checksum = checksumOf(fields);
@@ -98,7 +122,8 @@ export function decodeContent(bytes: Uint8Array): ContentRow {
     ...(parts === undefined ? {} : { parts: parts.map(partOf) }),
     ...(sealed === undefined ? {} : { sealed: sealedOf(sealed) }),
     ...(sse === undefined ? {} : { sse: sseOf(sse) }),
-    ...given({ checksum }),
+    ...given({ checksum, sharedFrom: fields.optionalBytes('sharedFrom') }),
+    ...(fields.has('isWhole') ? { isWhole: true } : {}),
     ...(metadata === undefined ? {} : { metadata: metadataOf(metadata) }),
   };
 }
@@ -124,14 +149,13 @@ function remoteOf(fields: RecordFields): RemotePlace {
 
 function partOf(value: unknown): PartOfContent {
   if (!Array.isArray(value)) throw new CorruptRecordError('content row has a wrong part');
-  const [contentId, sizeBytes, partNumber, checksum] = value as readonly unknown[];
-  if (
-    !(contentId instanceof Uint8Array) ||
-    typeof sizeBytes !== 'number' ||
-    typeof partNumber !== 'number' ||
-    !(checksum === undefined || checksum instanceof Uint8Array)
-  ) {
+  const [contentId, sizeBytes, partNumber, ...more] = value as readonly unknown[];
+  if (!(contentId instanceof Uint8Array) || typeof sizeBytes !== 'number' || typeof partNumber !== 'number') {
     throw new CorruptRecordError('content row has a wrong part');
   }
-  return { contentId, sizeBytes, partNumber, ...given({ checksum }) };
+  const [checksum, md5, holderId] = more.slice(0, 3).map((field) => {
+    if (field === null || field instanceof Uint8Array) return field ?? undefined;
+    throw new CorruptRecordError('content row has a wrong part');
+  });
+  return { contentId, sizeBytes, partNumber, ...given({ checksum, md5, holderId }) };
 }

@@ -3,7 +3,7 @@ import { byteString } from '../../../base/bytes/byte_string.ts';
 import { decodeContent, encodeContent, type ContentRow } from './content_row.ts';
 
 const bytesPerRow = 512;
-const bytesPerPart = 160;
+const bytesPerPart = 240;
 
 /**
  * Cache of content rows. Only the locator and the encrypted data key in a row can change. A reader that can't find

@@ -56,6 +56,29 @@ export function contentIdOfDeleted(rowKey: Uint8Array): Uint8Array | undefined {
   return new Uint8Array(rowKey.subarray(DELETED_PREFIX.length));
 }
 
+/**
+ * Prefixes of the other rows in table `objects`: current versions, whose keys can also have 32 bytes, and marks of
+ * deleted content. A content ID is a hash of random bytes, so it begins with neither.
+ */
+const otherPrefixes = [Buffer.from(ARN_PREFIX), DELETED_PREFIX];
+
+/** Returns whether a key of table `objects` is that of a content row. */
+export function isContentKey(key: Uint8Array): boolean {
+  return key.byteLength === CONTENT_ID_BYTES && otherPrefixOf(key) === undefined;
+}
+
+function otherPrefixOf(key: Uint8Array): Buffer | undefined {
+  return otherPrefixes.find(
+    (prefix) => key[0] === prefix[0] && prefix.equals(key.subarray(0, prefix.length)),
+  );
+}
+
+/** Returns the key itself, or one after all rows of its kind if it is no content ID. They can be half of the table. */
+export function pastOtherRows(key: Uint8Array): Uint8Array {
+  const prefix = otherPrefixOf(key);
+  return prefix === undefined ? key : Buffer.concat([prefix, Buffer.alloc(CONTENT_ID_BYTES + 1, 0xff)]);
+}
+
 /** Returns the prefix of the rows in `versions` and `multipart` for all keys of a bucket that start with `prefix`. */
 export function orderedPrefix(bucket: string, prefix: string): Uint8Array {
   return Buffer.concat([Buffer.from(bucket, 'utf8'), ZERO, escapeZeros(prefix)]);

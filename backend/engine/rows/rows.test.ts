@@ -209,9 +209,9 @@ describe('rows', () => {
     async (_name, kind) => {
       const good = kind.encode(kind.row as never);
       expect(() => kind.decode(new Uint8Array())).toThrow(CorruptRecordError);
-      expect(() => kind.decode(good.with(0, kind.decode === decodeBucket ? 5 : 3))).toThrow(
-        CorruptRecordError,
-      );
+      expect(() =>
+        kind.decode(good.with(0, kind.decode === decodeBucket ? 6 : kind.decode === decodeContent ? 4 : 3)),
+      ).toThrow(CorruptRecordError);
       expect(() => kind.decode(encodeRecord(1, { contentId: 'text', deletedMs: -0.5 }))).toThrow(
         CorruptRecordError,
       );

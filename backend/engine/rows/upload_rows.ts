@@ -72,6 +72,10 @@ export interface PartRow {
    * its algorithm. Absent in the rows of earlier releases, which didn't keep it.
    */
   readonly sent?: Readonly<Record<string, string>>;
+  /** If the part shares the bytes of its source: the content that has them. `contentId` then only has the reference. */
+  readonly pieceId?: Uint8Array;
+  /** Algorithm of `checksum`, if such a part has another one than the upload. */
+  readonly algorithm?: ChecksumAlgorithm;
   readonly mtimeMs: number;
 }
 
@@ -136,7 +140,7 @@ export function encodePart(row: PartRow): Uint8Array {
     m: row.md5,
     c: row.checksum,
     t: row.mtimeMs,
-    ...given({ s: row.sent }),
+    ...given({ s: row.sent, p: row.pieceId, algorithm: row.algorithm }),
   });
 }
 
@@ -148,7 +152,8 @@ export function decodePart(bytes: Uint8Array): PartRow {
     md5: fields.bytes('m'),
     checksum: fields.bytes('c'),
     mtimeMs: fields.integer('t'),
-    ...given({ sent: fields.optionalMap('s')?.texts() }),
+    ...given({ sent: fields.optionalMap('s')?.texts(), pieceId: fields.optionalBytes('p') }),
+    ...(fields.has('algorithm') && { algorithm: algorithmOf(fields) }),
   };
 }
 

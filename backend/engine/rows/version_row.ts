@@ -52,6 +52,10 @@ export interface VersionRow {
   readonly sequence?: number;
   /** Creation time by the store's clock (`GlobalState.timeMs`), if it differs from `mtimeMs`. */
   readonly storedMs?: number;
+  /** When a rename, an undo or replication brought the version to this key. */
+  readonly placedMs?: number;
+  /** Present if an undo has brought the version back: when it had first come to the key. */
+  readonly firstMs?: number;
   readonly sizeBytes: number;
   readonly etag: string;
   readonly owner: Owner;
@@ -146,6 +150,8 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
       copies: fields.optionalArray('copies')?.map(copyOf),
       changedMs: changeTimesOf(fields.optionalMap('changedMs')),
       expired: identityOf(fields.optionalMap('expired')),
+      placedMs: fields.optionalInteger('placedMs'),
+      firstMs: fields.optionalInteger('firstMs'),
       uncoveredMs: fields.optionalInteger('uncoveredMs'),
       revivedMs: fields.optionalInteger('revivedMs'),
       removedAbove: removedAbove && removedAboveField.read(removedAbove, { kind: 'version' }),

@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { Pace } from '../../../base/async/pace.ts';
-import type { Condition, Operation } from '../../../s3db/database.ts';
+import type { Condition } from '../../../s3db/database.ts';
 import type { Checksummer } from '../../content/checksums/checksums.ts';
 import {
   ContentMismatchError,
@@ -18,10 +18,10 @@ import { underCurrentKey } from '../content/protection.ts';
 import { envelopeBytes, intoEnvelope, remoteReader } from '../content/remote_content.ts';
 import { reportMismatch, verified, type ExpectedChecksum } from '../content/verification.ts';
 import type { EngineContext } from '../context.ts';
-import { decodeContent, encodeContent, type ContentRow } from '../rows/content_row.ts';
+import { decodeContent, putContent, type ContentRow } from '../rows/content_row.ts';
 import type { TierRow } from '../rows/tier_rows.ts';
 import { AbandonedError, type Staging } from './staging.ts';
-import { countUsage } from './tier_ledger.ts';
+import { countUsage } from '../content/tier_ledger.ts';
 import { deleteTierObject, putTierObject } from './tier_objects.ts';
 
 const retryMs = 100;
@@ -220,10 +220,6 @@ export async function readContent(context: EngineContext, contentId: Uint8Array)
   const bytes = await context.state.get('objects', contentId);
   if (bytes !== undefined) return { contentId, row: decodeContent(bytes) };
   throw new ContentMissingError(`the row of content ${Buffer.from(contentId).toString('hex')} is missing`);
-}
-
-export function putContent(contentId: Uint8Array, row: ContentRow): Operation {
-  return { type: 'put', table: 'objects', key: contentId, value: encodeContent(row) };
 }
 
 function storedBytes(row: ContentRow): number {

@@ -8,8 +8,9 @@ import { commit, send } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { deletedKey } from '../rows/row_keys.ts';
 import { readTiers, tieredVersions, tierRemovals, type TierRow } from '../rows/tier_rows.ts';
+import { findKept } from '../rows/undo_rows.ts';
 import { movesAtOnce, type Mover } from './mover.ts';
-import { countUsage, leaveTier, settleUsage } from './tier_ledger.ts';
+import { countUsage, leaveTier, settleUsage } from '../content/tier_ledger.ts';
 import { TierMarks } from './tier_marks.ts';
 import { deleteTierObject } from './tier_objects.ts';
 import { updateTier } from './tiers.ts';
@@ -109,7 +110,15 @@ export class TierWorker extends EngineJob {
         return commit(context, async () => ({ ...(await leaveTier(context, leave)), result: true }));
       }
       const { localClass: storageClass, ...version } = decode(value);
-      const request = { ...version, contentId, from: name, storageClass, authorize: () => undefined };
+      const entryKey = (await findKept(context.state, { ...version, contentId }))?.key;
+      const request = {
+        ...version,
+        contentId,
+        entryKey,
+        from: name,
+        storageClass,
+        authorize: () => undefined,
+      };
       try {
         return (await this.#mover.move(request, { ...run, job: this.job })) === 'moved';
       } catch (cause) {

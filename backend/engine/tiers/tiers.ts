@@ -24,7 +24,7 @@ import {
 import { readCheck, stillValid, type TierCheck } from './check_result.ts';
 import { readOwnership, type TierOwnership } from './ownership.ts';
 import { emptyPass, type TierChecker } from './tier_checker.ts';
-import { settleUsage } from './tier_ledger.ts';
+import { settleUsage } from '../content/tier_ledger.ts';
 import type { TierMarks } from './tier_marks.ts';
 import { deleteTierObject, putTierObject } from './tier_objects.ts';
 

@@ -11,17 +11,18 @@ import { sizeOf } from '../content/stored_size.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { deletedKey } from '../rows/row_keys.ts';
-import type { ContentRow } from '../rows/content_row.ts';
+import { putContent, type ContentRow } from '../rows/content_row.ts';
 import { encodeDeleted } from '../rows/deleted_row.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { tierRows } from '../rows/tier_rows.ts';
+import { keptObject, undoEntries } from '../rows/undo_rows.ts';
 import { storedAt } from '../store_time.ts';
 import { rewriteVersion } from '../versions/heads.ts';
 import { readVersionTarget, unchanged, type VersionTarget } from '../versions/targets.ts';
 import type { MoveSpace } from './move_space.ts';
-import { PieceCopy, putContent, readContent, type Destination, type Piece } from './piece_copy.ts';
+import { PieceCopy, readContent, type Destination, type Piece } from './piece_copy.ts';
 import { Staging } from './staging.ts';
-import { enterTier, leaveTier } from './tier_ledger.ts';
+import { enterTier, leaveTier } from '../content/tier_ledger.ts';
 import { TIER_MARK } from './tier_objects.ts';
 
 export interface MoveRequest extends Destination {
@@ -30,6 +31,8 @@ export interface MoveRequest extends Destination {
   readonly versionId: string;
   /** The version is moved only while it has this content. */
   readonly contentId: Uint8Array;
+  /** Row key of the undo entry that has the version, if that is deleted. */
+  readonly entryKey?: Uint8Array | undefined;
   readonly authorize: Authorize;
   /** Returns whether the version should still be moved. Default: yes. */
   readonly isWanted?: (target: VersionTarget) => boolean;
@@ -57,7 +60,7 @@ export class VersionMove {
     const context = this.#context;
     const { contentId, tier } = this.#request;
     try {
-      await Promise.all([this.#readVersion(), this.#tierIsOpen()]);
+      await Promise.all([this.#rewrite(contentId), this.#tierIsOpen()]);
       const { row } = await readContent(context, contentId);
       if (tier !== undefined && row.metadata?.user[TIER_MARK] !== undefined) return false;
       if (await this.#isStoredAlike(row))
@@ -134,12 +137,12 @@ export class VersionMove {
     if (source.parts === undefined)
       return { copyId, pieces: [{ sourceId: contentId, copyId, checksum: source.checksum }], operations: [] };
     const pieces: Piece[] = [];
-    const parts = source.parts.map((part) => {
+    const parts = source.parts.map(({ holderId: _holder, ...part }) => {
       const piece = { sourceId: part.contentId, copyId: newId(), checksum: checksumOfPart(source, part) };
       pieces.push(piece);
       return { ...part, contentId: piece.copyId };
     });
-    const { tier: _, ...kept } = source;
+    const { tier: _tier, sharedFrom: _shared, ...kept } = source;
     const row = { ...kept, parts, ...given({ tier: tier?.name }) };
     return { copyId, pieces, operations: [putContent(copyId, row)] };
   }
@@ -172,8 +175,25 @@ export class VersionMove {
   }
 
   async #rewrite(contentId: Uint8Array): Promise<Required<ChangeRows> & { readonly before: VersionRow }> {
+    const { storageClass, entryKey } = this.#request;
+    if (entryKey !== undefined) {
+      const rows = undoEntries.withKey(entryKey);
+      const entry = await rows.find(this.#context.state);
+      const before = entry && keptObject(entry.row);
+      if (
+        entry === undefined ||
+        before === undefined ||
+        !bytesEqual(before.contentId, this.#request.contentId)
+      )
+        throw new OutdatedError();
+      const version = { ...before, contentId, storageClass };
+      return {
+        conditions: [rows.unchanged(entry)],
+        operations: [rows.put({ ...entry.row, version })],
+        before,
+      };
+    }
     const { target, version } = await this.#readVersion();
-    const { storageClass } = this.#request;
     return {
       conditions: [...unchanged(target), rowUnchanged('versions', version.key, version)],
       operations: rewriteVersion(target, { ...version.row, contentId, storageClass }).operations,

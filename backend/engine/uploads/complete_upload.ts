@@ -11,6 +11,8 @@ import { replaceCurrent, shownVersionId } from '../versions/current_version.ts';
 import { expirationField } from '../versions/expiration.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { checkKey } from '../object_keys.ts';
+import { canShare } from '../content/sharing.ts';
+import { withOneAlgorithm } from './shared_part.ts';
 import { readAllParts } from './read_parts.ts';
 import { checkWritePreconditions } from '../objects/preconditions.ts';
 import { checkUploadKey, encryptionField } from '../content/protection.ts';
@@ -38,7 +40,8 @@ export async function completeMultipartUpload(
   if (request.refusesRepeat === true && (await findUpload(context, request)).upload === undefined)
     refuseUpload(request);
   const contentId = contentIdOf(request.bucket, request.key, mintId(context));
-  const written = await commit(context, () => propose(context, request, contentId));
+  const made = { contentId, checksums: new Map<string, Uint8Array>() };
+  const written = await commit(context, () => propose(context, request, made));
   context.wakeGarbage();
   if (written.encryption?.type !== 'customer' || request.customerKey !== undefined) return written;
   const { checksum: _, ...withoutChecksum } = written;
@@ -48,7 +51,7 @@ export async function completeMultipartUpload(
 async function propose(
   context: EngineContext,
   request: CompleteUploadRequest,
-  contentId: Uint8Array,
+  { contentId, checksums }: { readonly contentId: Uint8Array; readonly checksums: Map<string, Uint8Array> },
 ): Promise<Proposal<ObjectWritten>> {
   const { bucket, uploadId, upload, completed: before } = await findUpload(context, request);
   if (upload === undefined) {
@@ -59,7 +62,7 @@ async function propose(
     request.customerKey === undefined && !upload.row.checksumChosen && request.checksum === undefined;
   if (request.keyCheck !== undefined) checkUploadOfCiphertext(upload.row, request.keyCheck);
   else if (!isKeyless) checkUploadKey(upload.row.sse, request.customerKey);
-  const [target, parts] = await Promise.all([
+  const [target, chosen] = await Promise.all([
     readTarget(context, {
       ...request,
       authorize: (found, object) => request.authorize(found, object, existingUpload(upload.row)),
@@ -70,7 +73,9 @@ async function propose(
   checkWritePreconditions(request.preconditions, target.current?.row);
   if (request.preconditions !== undefined && !context.dialect().completionConditions)
     checkSameSince(upload.row, target);
-  const object = assemble(context, { request, upload, parts });
+  const summed = await withOneAlgorithm(context, { request, upload: upload.row, parts: chosen }, checksums);
+  const { parts } = summed;
+  const object = assemble(context, { request, upload: { ...upload, row: summed.upload }, parts });
   const { conditions, operations, row, head, growth } = await replaceCurrent(context, target, {
     contentId,
     owner: upload.row.owner,
@@ -84,10 +89,12 @@ async function propose(
     place: {
       ...given({ sse: upload.row.sse }),
       parts: parts.map(({ row, partNumber }) => ({
-        contentId: row.contentId,
+        contentId: row.pieceId ?? row.contentId,
         sizeBytes: row.sizeBytes,
         checksum: row.checksum,
         partNumber,
+        ...(canShare(context, bucket.row) && { md5: row.md5 }),
+        ...(row.pieceId && { holderId: row.contentId }),
       })),
     },
   });

@@ -52,7 +52,7 @@ export function checkPartChecksums(
 ): void {
   const { partNumber, checksum = [], moreChecksums = [] } = named;
   const listed = [checksum, moreChecksums].flat();
-  const own = listed.find(({ algorithm }) => algorithm === upload.checksum.algorithm);
+  const own = listed.find(({ algorithm }) => algorithm === (part.algorithm ?? upload.checksum.algorithm));
   if (own !== undefined && own.value !== Buffer.from(part.checksum).toString('base64'))
     refuseParts(request, partNumber);
   for (const { algorithm, value } of listed.filter((one) => one !== own)) {

@@ -45,7 +45,7 @@ export async function listParts(context: EngineContext, request: ListPartsReques
         ? {}
         : {
             checksum: {
-              algorithm: checksum.algorithm,
+              algorithm: row.algorithm ?? checksum.algorithm,
               type: checksum.type,
               value: Buffer.from(row.checksum).toString('base64'),
             },

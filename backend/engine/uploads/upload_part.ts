@@ -1,7 +1,11 @@
 import { given } from '../../../base/given.ts';
 import type { IncomingBody, PartWritten, UploadPartCopyRequest, UploadPartRequest } from '../../backend.ts';
-import { commit, CommitUnknownError } from '../commit.ts';
-import { checksumField, discard, ingest, type IngestedContent } from '../content/ingest.ts';
+import { commit, CommitUnknownError, type Proposal } from '../commit.ts';
+import { canShare } from '../content/sharing.ts';
+import { shareForCopy } from '../objects/shared_copy.ts';
+import { NULL_VERSION } from '../versions/versioning.ts';
+import { pieceAt } from './shared_part.ts';
+import { checkSize, checksumField, discard, ingest, type IngestedContent } from '../content/ingest.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { ingestFrom, sourceRequest } from '../objects/copy_object.ts';
 import { makeGarbage } from '../versions/version_change.ts';
@@ -15,11 +19,12 @@ import {
   protectionOfPart,
   unshownEncryption,
   sealContent,
+  type Protection,
 } from '../content/protection.ts';
 import { rangeBytes } from '../content/ranges.ts';
 import { partKey } from '../rows/row_keys.ts';
-import { encodeContent } from '../rows/content_row.ts';
-import { decodePart, encodePart, type UploadRow } from '../rows/upload_rows.ts';
+import { putContent, type ContentRow } from '../rows/content_row.ts';
+import { decodePart, encodePart, type PartRow, type UploadRow } from '../rows/upload_rows.ts';
 import { rowUnchanged } from '../read_bucket.ts';
 import { readUpload, uploadUnchanged, type UploadTarget } from './find_upload.ts';
 import { checkNotBlocked } from '../content/blocked_encryption.ts';
@@ -58,6 +63,13 @@ export async function uploadPartCopy(
       `The specified copy source is larger than the maximum allowable size for a copy source: ${maxBytes}`,
     );
   }
+  const shared = canShare(context, target.bucket.row)
+    ? await commit(context, (round) => proposeShared(context, request, round))
+    : undefined;
+  if (shared !== undefined) {
+    context.wakeGarbage();
+    return shared;
+  }
   const { found, body } = await openObject(
     context,
     range === undefined ? source : { ...source, range },
@@ -68,6 +80,62 @@ export async function uploadPartCopy(
     // The source may have been replaced since its size was checked, by an object that ends within the range.
     if (range !== undefined && answered.end !== range.end) refuseSourceRange(range, found.head.sizeBytes);
     return writePart(context, request, { target, body: { stream, sizeBytes: rangeBytes(answered) } });
+  });
+}
+
+/** Returns the batch of a part without bytes. Its result is undefined if the bytes must be copied. */
+async function proposeShared(
+  context: EngineContext,
+  request: UploadPartCopyRequest,
+  round: number,
+): Promise<Proposal<PartWritten | undefined>> {
+  const { key, partNumber, range } = request;
+  const target = await readUpload(context, request);
+  const [bucket, upload] = [target.bucket.row, target.upload.row];
+  checkNotBlocked(bucket, upload.sse);
+  const source = sourceRequest(request.source, request.signal);
+  const found = await findObject(context, source, checkSourcePreconditions);
+  const { piece, algorithm } = pieceAt(found, { range, upload }) ?? {};
+  const ofCopy = { found, bucket, key, owner: upload.owner, storageClass: upload.storageClass, round };
+  const share =
+    piece &&
+    (await shareForCopy(context, { ...ofCopy, piece, protection: await protect(context, request, target) }));
+  if (piece === undefined || algorithm === undefined || share === undefined)
+    return { conditions: [], operations: [], result: undefined };
+  const { sizeBytes, md5, checksum } = piece;
+  checkSize(sizeBytes, context.maxObjectBytes());
+  const value = Buffer.from(checksum).toString('base64');
+  const isOther = algorithm !== upload.checksum.algorithm;
+  const proposal = await replacePart(context, {
+    ...{ target, partNumber, isImport: false, content: share.row },
+    row: {
+      ...{ contentId: share.contentId, pieceId: piece.contentId, sizeBytes, md5, checksum },
+      ...(isOther && { algorithm }),
+      ...(!upload.checksumChosen && { sent: isOther ? { [algorithm]: value } : {} }),
+    },
+  });
+  return {
+    ...proposal,
+    conditions: [...proposal.conditions, ...share.conditions],
+    operations: [...proposal.operations, ...share.operations(NULL_VERSION)],
+    result: {
+      etag: Buffer.from(md5).toString('hex'),
+      lastModifiedMs: proposal.result,
+      checksum: { algorithm, type: 'FULL_OBJECT', value },
+      ...encryptionField(upload.sse),
+    },
+  };
+}
+
+function protect(
+  context: EngineContext,
+  { partNumber, customerKey }: Pick<UploadPartRequest, 'partNumber' | 'customerKey'>,
+  { bucket, upload, uploadId }: UploadTarget,
+): Promise<Protection> {
+  const { sse, metadata, storageClass, owner, initiator: writer = owner } = upload.row;
+  return protectionOfPart(context, {
+    ...{ place: { uploadId, partNumber }, writer, bucket: bucket.row.name, storageClass },
+    ...{ sse, unshown: unshownEncryption(bucket.row), metadata, customerKey },
   });
 }
 
@@ -87,9 +155,9 @@ async function writePart(
   request: Omit<UploadPartRequest, 'body'>,
   part: { readonly target: UploadTarget; readonly body: IncomingBody },
 ): Promise<PartWritten> {
-  const { uploadId, upload } = part.target;
+  const { upload } = part.target;
   const algorithm = upload.row.checksum.algorithm;
-  const { sse, metadata, storageClass } = upload.row;
+  const { sse, storageClass } = upload.row;
   const { ciphertext, signal } = request;
   if (ciphertext === undefined) checkNotBlocked(part.target.bucket.row, sse);
   else checkPartOfCiphertext(upload.row, ciphertext);
@@ -101,16 +169,7 @@ async function writePart(
         ...incoming,
         isForeign: request.isForeign,
         algorithms: [algorithm],
-        protection: await protectionOfPart(context, {
-          place: { uploadId, partNumber: request.partNumber },
-          writer: upload.row.initiator ?? upload.row.owner,
-          bucket: request.bucket,
-          storageClass,
-          sse,
-          unshown: unshownEncryption(part.target.bucket.row),
-          metadata,
-          customerKey: request.customerKey,
-        }),
+        protection: await protect(context, request, part.target),
       });
   const { partNumber, isImport = false } = request;
   try {
@@ -133,7 +192,6 @@ async function writePart(
   }
 }
 
-/** Returns the proposal that writes the part's row and content row. It replaces an earlier part with this number. */
 async function proposePart(
   context: EngineContext,
   part: {
@@ -143,50 +201,59 @@ async function proposePart(
     readonly content: IngestedContent;
     readonly round: number;
   },
-) {
-  const { target, partNumber, isImport, content, round } = part;
-  const key = partKey(target.uploadId, partNumber);
-  const { locator } = content.written;
+): Promise<Proposal<number>> {
+  const { target, content, round } = part;
+  const { contentId, sizeBytes, md5, written } = content;
+  const upload = target.upload.row;
   const { sealed, conditions } = await sealContent(context, content, round);
+  const checksum = content.checksums.get(upload.checksum.algorithm);
+  if (checksum === undefined) throw new Error("the part has no checksum in its upload's algorithm");
+  const proposal = await replacePart(context, {
+    ...part,
+    row: {
+      contentId,
+      sizeBytes,
+      md5,
+      checksum,
+      ...(!upload.checksumChosen && { sent: otherChecksums(content, upload) }),
+    },
+    content: { sizeBytes, locator: written.locator, ...given({ sealed }) },
+  });
+  return {
+    ...proposal,
+    conditions: [...proposal.conditions, ...conditions],
+    contentConditions: written.conditions,
+    operations: [...proposal.operations, ...written.operations],
+  };
+}
+
+/** Returns the proposal that writes the part's row and content row. It replaces an earlier part with this number. */
+async function replacePart(
+  context: EngineContext,
+  part: {
+    readonly target: UploadTarget;
+    readonly partNumber: number;
+    readonly isImport: boolean;
+    readonly row: Omit<PartRow, 'mtimeMs'>;
+    readonly content: ContentRow;
+  },
+): Promise<Proposal<number>> {
+  const { target, partNumber, isImport, row, content } = part;
+  const key = partKey(target.uploadId, partNumber);
   const bytes = await context.state.get('parts', key);
   const previous = bytes === undefined ? undefined : { key, bytes, row: decodePart(bytes) };
   const nowMs = Math.floor(context.clock());
   const mtimeMs = previous === undefined ? nowMs : Math.max(nowMs, previous.row.mtimeMs + 1);
-  const checksum = content.checksums.get(target.upload.row.checksum.algorithm);
-  if (checksum === undefined) throw new Error("the part has no checksum in its upload's algorithm");
   const growth = {
-    bytes: content.sizeBytes - (previous?.row.sizeBytes ?? 0),
+    bytes: row.sizeBytes - (previous?.row.sizeBytes ?? 0),
     parts: previous === undefined ? 1 : 0,
   };
   return {
-    conditions: [...uploadUnchanged(target), rowUnchanged('parts', key, previous), ...conditions],
-    contentConditions: content.written.conditions,
+    conditions: [...uploadUnchanged(target), rowUnchanged('parts', key, previous)],
     operations: [
-      {
-        type: 'put' as const,
-        table: 'parts',
-        key,
-        value: encodePart({
-          contentId: content.contentId,
-          sizeBytes: content.sizeBytes,
-          md5: content.md5,
-          checksum,
-          mtimeMs,
-          ...(!target.upload.row.checksumChosen && { sent: otherChecksums(content, target.upload.row) }),
-        }),
-      },
-      {
-        type: 'put' as const,
-        table: 'objects',
-        key: content.contentId,
-        value: encodeContent({
-          sizeBytes: content.sizeBytes,
-          locator,
-          ...given({ sealed }),
-        }),
-      },
+      { type: 'put', table: 'parts', key, value: encodePart({ ...row, mtimeMs }) },
+      putContent(row.contentId, content),
       ...(previous === undefined ? [] : [makeGarbage(context, previous.row.contentId)]),
-      ...content.written.operations,
     ],
     changes: [
       { uploadKey: target.upload.key, part: { bucket: target.bucket.row, partNumber, growth, isImport } },

@@ -11,6 +11,7 @@ import { newerDeletions } from './deleted_versions.ts';
 import { currentOf } from './find_version.ts';
 import { headAbove, putHead, withHead } from './heads.ts';
 import { insertVersion } from './insert_version.ts';
+import { sinceOf } from './keeping.ts';
 import { noReplacement, replaceHead } from './replaced_versions.ts';
 import { queueNew } from './replication_queue.ts';
 import { dropVersion, type NewHead, type VersionChange, type VersionFields } from './version_change.ts';
@@ -33,7 +34,11 @@ interface NewVersion {
   readonly checksum?: Checksum;
   readonly acl?: string | undefined;
   /** Fields of the content row that say where and how the bytes are stored. */
-  readonly place: Pick<ContentRow, 'locator' | 'parts' | 'remote' | 'sealed' | 'sse'>;
+  readonly place: Pick<
+    ContentRow,
+    'locator' | 'parts' | 'remote' | 'sealed' | 'sse' | 'sharedFrom' | 'isWhole' | 'tier'
+  >;
+  readonly undone?: Required<Pick<VersionRow, 'placedMs' | 'firstMs'>>;
   readonly foreign?: ForeignVersion | undefined;
   readonly keepsHistory?: boolean | undefined;
   readonly tags?: Tags | undefined;
@@ -46,7 +51,7 @@ export function shownVersionId(row: VersionRow): { readonly versionId?: string }
 }
 
 /**
- * Returns the operations that make `version` the newest one of its key. A version that it replaces becomes garbage. A
+ * Returns the operations that make `version` the newest one of its key. A
  * foreign version goes to its place in the history instead, and replaces nothing.
  */
 export async function replaceCurrent(
@@ -62,7 +67,12 @@ export async function replaceCurrent(
     owner: version.owner,
     storageClass: version.storageClass,
     ...(checksum === undefined ? {} : { checksum: { algorithm: checksum.algorithm, type: checksum.type } }),
-    ...given({ acl: version.acl, tags, isAtSource: version.place.remote?.isSource }),
+    ...given({
+      acl: version.acl,
+      tags,
+      ...version.undone,
+      isAtSource: version.place.remote?.isSource,
+    }),
   };
   const lockedAt = (mtimeMs: number): VersionFields => {
     // Use the later of both clocks, so that a gateway whose clock is behind doesn't create retentions that are already
@@ -187,10 +197,10 @@ async function putOnTop(
 ): Promise<NewHead> {
   const newest = headOf(target)?.row;
   const nowMs = Math.max(Math.floor(context.clock()), earliestMs);
-  const mtimeMs = newest === undefined ? nowMs : Math.max(nowMs, newest.mtimeMs + 1);
+  const mtimeMs = newest === undefined ? nowMs : Math.max(nowMs, newest.mtimeMs + 1, sinceOf(newest) + 1);
   const { id: bucketId, name: bucket } = target.bucket.row;
   const enabled = versioningOfKey(target.bucket.row, target.key) === 'Enabled' && !isNull;
-  const replaced = enabled ? noVersion : await nullVersion(context, target);
+  const replaced = enabled ? noVersion : await nullVersion(context, target, mtimeMs);
   const replacement = enabled && !isStandIn ? replaceHead(target) : noReplacement;
   const { row, operations: entries } = queueNew(context, target, {
     ...versionAt(mtimeMs),
@@ -230,7 +240,11 @@ export function isPlainFolder(context: EngineContext, target: Target): boolean {
 
 const noVersion = { conditions: [], operations: [], growth: { bytes: 0, versions: 0 } };
 
-async function nullVersion(context: EngineContext, target: Target): Promise<Omit<VersionChange, 'row'>> {
+async function nullVersion(
+  context: EngineContext,
+  target: Target,
+  successorMs: number,
+): Promise<Omit<VersionChange, 'row'>> {
   const newest = headOf(target)?.row;
   const bucket = target.bucket.row.name;
   const check = (row: VersionRow): void =>
@@ -240,7 +254,7 @@ async function nullVersion(context: EngineContext, target: Target): Promise<Omit
     // The head and its copy in `versions` always change together, so the condition on the head is enough.
     return {
       conditions: [],
-      operations: dropVersion(context, target, newest),
+      operations: dropVersion(context, target, { row: newest, successorMs }),
       growth: lessOf(newest),
     };
   }
@@ -249,7 +263,7 @@ async function nullVersion(context: EngineContext, target: Target): Promise<Omit
   check(found.row);
   return {
     conditions: [rowUnchanged('versions', found.key, found)],
-    operations: dropVersion(context, target, found.row),
+    operations: dropVersion(context, target, { row: found.row, successorMs }),
     growth: lessOf(found.row),
   };
 }

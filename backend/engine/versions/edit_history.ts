@@ -52,7 +52,7 @@ export async function editHistory(context: EngineContext, target: Target, edit: 
       ...[...touched, ...others.slice(0, 1)].map((one) => rowUnchanged('versions', one.key, one)),
     ],
     operations: [
-      ...removed.flatMap(({ row }) => dropVersion(context, target, row)),
+      ...removed.flatMap((version) => dropVersion(context, target, version)),
       ...left.flatMap(({ from, to }) => (from?.row === to ? [] : moveVersion(target, { from, to }))),
       ...storeHead(target, { rows: left.map(({ to }) => to), removed }),
       ...(queued?.operations ?? []),

@@ -147,6 +147,8 @@ function rowOf(
     ...(storedMs === undefined ? {} : { storedMs: Math.max(0, storedMs - (nowMs - mtimeMs)) }),
     ...(isPlain ? {} : { sequence }),
     ...(kind === 'replica' ? { replication: 'REPLICA' } : {}),
+    // The sender chooses the version's time, so an undo must not go by it.
+    ...(kind === 'replica' && bucket.undo !== undefined ? { placedMs: nowMs } : {}),
     // A migration or a third store can bring a version again that a client has deleted.
     ...(foreign.original === undefined && isPaired(bucket) ? { revivedMs: nowMs } : {}),
     ...(kind === 'import' || foreign.isImported === true ? { isImported: true } : {}),

@@ -50,7 +50,9 @@ export async function liftVersion(context: EngineContext, target: Target, change
   if (markers.some((marker) => marker.row.versionId === NULL_VERSION)) head = withoutNull(head);
   const dropped = markers.flatMap(({ row: marker }) =>
     // The insertion has given a tie-breaker to a marker of its own millisecond.
-    dropVersion(context, target, marker.mtimeMs === row.mtimeMs ? { sequence: 0, ...marker } : marker),
+    dropVersion(context, target, {
+      row: marker.mtimeMs === row.mtimeMs ? { sequence: 0, ...marker } : marker,
+    }),
   );
   return {
     ...change,

@@ -28,7 +28,7 @@ export async function removeVersion(
   if ((version.row.withdrawn ?? version.row.removedAbove) !== undefined)
     return removeShared(context, target, { version, by: 'store' });
   const head = headOf(target)?.row;
-  const dropped = dropVersion(context, target, version.row);
+  const dropped = dropVersion(context, target, version);
   const conditions = [...unchanged(target), rowUnchanged('versions', version.key, version)];
   const removed = { row: version.row, growth: lessOf(version.row) };
   if (head?.versionId !== version.row.versionId) {
@@ -112,7 +112,7 @@ export function removeOnly(context: EngineContext, target: Target, row: VersionR
     row,
     growth: lessOf(row),
     conditions: unchanged(target),
-    operations: [...dropVersion(context, target, row), ...dropHead(target)],
+    operations: [...dropVersion(context, target, { row }), ...dropHead(target)],
   };
 }
 

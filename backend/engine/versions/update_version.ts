@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Bucket, ForeignVersion } from '../../backend.ts';
 import { isPaired } from '../../replication_configuration.ts';
-import { commit } from '../commit.ts';
+import { commit, type Proposal } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { hasSameChanges, stampChanges } from './attributes.ts';
 import { keepDeleted } from './current_version.ts';
+import { hasWindow, keep } from './keeping.ts';
 import { liftVersion, someVersions } from './late_versions.ts';
 import type { NewHead } from './version_change.ts';
 import { queueChanged } from './replication_queue.ts';
@@ -39,38 +40,54 @@ export async function updateVersion(
   request: VersionUpdate,
 ): Promise<{ readonly versionId?: string }> {
   checkKey(request.key);
+  return commit(context, () => proposeUpdate(context, request));
+}
+
+export async function proposeUpdate(
+  context: EngineContext,
+  request: VersionUpdate,
+): Promise<Proposal<{ readonly versionId?: string }>> {
   const { versionId } = request;
-  return commit(context, async () => {
-    const { target, row, conditions } =
-      versionId === undefined
-        ? await readNewest(context, request)
-        : await readNamed(context, { ...request, versionId });
-    const bucket = target.bucket.row;
-    const changed = request.change(bucket, row);
-    const needsTimes =
-      request.isReplicated !== true && (row.replication !== undefined || bucket.settings.has('replication'));
-    const stamped = needsTimes ? stampChanges(changed, { before: row, nowMs: context.clock() }) : undefined;
-    const isNewsToSite = isPaired(bucket) && request.isFromSite !== true && !hasSameChanges(changed, row);
-    const toSend = stamped ?? (isNewsToSite ? changed : undefined);
-    const queued = toSend && queueChanged(context, target, { before: row, row: toSend });
-    const stored = queued?.row ?? changed;
-    const change = await applyStanding(context, target, {
-      standing: request.standing,
-      change: {
-        ...rewriteVersion(target, stored),
-        row: stored,
-        conditions,
-        growth: { bytes: 0, versions: 0 },
-      },
-    });
-    return {
-      conditions: change.conditions,
-      // The end of a legal hold or of a retention must be possible, or the version can't be deleted.
-      freesSpace: !isDeepStrictEqual(changed.lock, row.lock) && row.lock !== undefined,
-      operations: [...change.operations, ...(queued?.operations ?? []), ...putReceipt(request.receipt)],
-      result: versioningOf(bucket) === 'Never' ? {} : { versionId: row.versionId },
-    };
+  const { target, row, conditions } =
+    versionId === undefined
+      ? await readNewest(context, request)
+      : await readNamed(context, { ...request, versionId });
+  const bucket = target.bucket.row;
+  const changed = request.change(bucket, row);
+  const needsTimes =
+    request.isReplicated !== true && (row.replication !== undefined || bucket.settings.has('replication'));
+  const stamped = needsTimes ? stampChanges(changed, { before: row, nowMs: context.clock() }) : undefined;
+  const isNewsToSite = isPaired(bucket) && request.isFromSite !== true && !hasSameChanges(changed, row);
+  const toSend = stamped ?? (isNewsToSite ? changed : undefined);
+  const queued = toSend && queueChanged(context, target, { before: row, row: toSend });
+  const stored = queued?.row ?? changed;
+  const change = await applyStanding(context, target, {
+    standing: request.standing,
+    change: {
+      ...rewriteVersion(target, stored),
+      row: stored,
+      conditions,
+      growth: { bytes: 0, versions: 0 },
+    },
   });
+  const isKept = hasWindow(bucket) && !hasSameTags(row, stored);
+  const kept = isKept ? [keep(context, target, { kind: 'retagged', version: row })] : [];
+  return {
+    conditions: change.conditions,
+    // The end of a legal hold or of a retention must be possible, or the version can't be deleted.
+    freesSpace: !isDeepStrictEqual(changed.lock, row.lock) && row.lock !== undefined,
+    operations: [
+      ...change.operations,
+      ...(queued?.operations ?? []),
+      ...putReceipt(request.receipt),
+      ...kept,
+    ],
+    result: versioningOf(bucket) === 'Never' ? {} : { versionId: row.versionId },
+  };
+}
+
+export function hasSameTags(a: Pick<VersionRow, 'tags'>, b: Pick<VersionRow, 'tags'>): boolean {
+  return isDeepStrictEqual(a.tags ?? new Map(), b.tags ?? new Map());
 }
 
 /** Corrects the place of a replica that is already here, by what its sender says of it. */

@@ -5,6 +5,7 @@ import { deletedKey, versionIdKey, versionKey } from '../rows/row_keys.ts';
 import { encodeDeleted } from '../rows/deleted_row.ts';
 import { encodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { storedAt } from '../store_time.ts';
+import { hasWindow, keep } from './keeping.ts';
 import type { Target } from './targets.ts';
 
 /** Fields of a new version that don't depend on its place in the key's history. */
@@ -41,18 +42,28 @@ export function putVersion(target: Target, row: VersionRow): Operation[] {
   return [put, { type: 'put', table: 'versions', key: versionIdKey(bucket, name), value: key }];
 }
 
-/** Returns the operations that delete a row of `versions`. The content that it references becomes garbage. */
-export function dropVersion(context: EngineContext, target: Target, row: VersionRow): Operation[] {
+/**
+ * Returns the operations that delete a row of `versions`. The bucket's undo window keeps the version with its content.
+ * Without a window, the content becomes garbage.
+ * @param version.successorMs when the version that overwrites it begins
+ */
+export function dropVersion(
+  context: EngineContext,
+  target: Target,
+  { row, successorMs }: { readonly row: VersionRow; readonly successorMs?: number },
+): Operation[] {
   const bucket = target.bucket.row.name;
   const name = { ...row, key: target.key };
   const keys = [
     versionKey(bucket, name),
     ...(row.sequence === undefined ? [] : [versionIdKey(bucket, name)]),
   ];
-  return [
-    ...keys.map((key): Operation => ({ type: 'delete', table: 'versions', key })),
-    ...(row.deleteMarker === true ? [] : [makeGarbage(context, row.contentId)]),
-  ];
+  const operations = keys.map((key): Operation => ({ type: 'delete', table: 'versions', key }));
+  if (hasWindow(target.bucket.row)) {
+    const kind = successorMs === undefined ? 'deleted' : 'overwritten';
+    operations.push(keep(context, target, { kind, version: row, atMs: successorMs }));
+  } else if (row.deleteMarker !== true) operations.push(makeGarbage(context, row.contentId));
+  return operations;
 }
 
 /** Returns the operation that marks content as garbage. The garbage worker removes it after the configured delay. */

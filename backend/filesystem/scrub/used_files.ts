@@ -136,14 +136,14 @@ async function* stepsOfUpload(context: EngineContext, owner: NamedOwner): AsyncG
   if (owner.part === 0) yield { position: { table, key, part: 0 }, sizeBytes: 0 };
   for (const [part, stored] of await readAllParts(context, id)) {
     if (part < owner.part) continue;
-    const { contentId } = stored.row;
+    const { contentId, pieceId: partId = contentId } = stored.row;
     const isOwned = async (): Promise<boolean> => {
       const now = await state.get('parts', stored.key);
       return now !== undefined && bytesEqual(now, stored.bytes) && state.exists(table, key);
     };
     const upload = { id: uploadIdText(id), partNumber: part };
-    const entry = { ...name, upload, contentId, partId: contentId, isMismatch: false };
-    const file = fileOf(context, { row: await contentRow(context, contentId), entry, isOwned });
+    const entry = { ...name, upload, contentId, partId, isMismatch: false };
+    const file = fileOf(context, { row: await contentRow(context, partId), entry, isOwned });
     // The total of a pass is the usage of the buckets, which leaves uploads out.
     yield { position: { table, key, part }, sizeBytes: 0, ...given({ file }) };
   }

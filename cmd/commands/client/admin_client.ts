@@ -13,6 +13,10 @@ const slowRoutes: ReadonlySet<Line> = new Set([
   'POST /apply',
   'GET /dialect/preview',
   'PUT /dialect',
+  'GET /undo',
+  'POST /undo/enable',
+  'POST /undo/buckets/{bucket}/preview',
+  'POST /undo/buckets/{bucket}/erase',
 ]);
 
 /** Client for an admin listener. Requests are signed with the key of an administrator. */

@@ -1443,6 +1443,135 @@ class Client(Transport):
         """Makes this store the owner of a tier. It then deletes content there that other copies of the store may need."""
         return self._json("POST", "/tiers/{name}/take-over", path={"name": name})
 
+    def get_undo_status(self, *, bucket: str | None = None) -> models.UndoStatus:
+        """Lists the undo windows of up to 1,000 buckets, also of deleted ones."""
+        return self._json("GET", "/undo", query={"bucket": bucket})
+
+    def enable_undo(self) -> models.Outcome:
+        """Turns on undo, renames and copies without bytes in a store that was made before release 0.23. Earlier releases can't run it afterwards."""
+        return self._json("POST", "/undo/enable")
+
+    def set_undo_window(
+        self,
+        bucket: str,
+        window_s: float | None,
+        *,
+        deleted: bool | None = None,
+    ) -> models.Outcome:
+        """Sets how long a bucket keeps what is deleted or overwritten. What is older is gone for good.
+
+        :param window_s: 0 keeps nothing; null is the default.
+        :param deleted: Set it for the deleted buckets with this name, instead of the present one.
+        """
+        return self._json(
+            "PUT",
+            "/undo/buckets/{bucket}/window",
+            path={"bucket": bucket},
+            fields={"window_s": window_s, "deleted": deleted},
+        )
+
+    def list_kept_versions(
+        self,
+        bucket: str,
+        *,
+        id: str | None = None,
+        prefix: str | None = None,
+        after: str | None = None,
+        limit: int | None = None,
+    ) -> models.KeptVersionList:
+        """Lists deleted and overwritten objects by key. A page can be empty without being the last."""
+        return self._json(
+            "GET",
+            "/undo/buckets/{bucket}/kept",
+            path={"bucket": bucket},
+            query={"id": id, "prefix": prefix, "after": after, "limit": limit},
+        )
+
+    def preview_undo(
+        self,
+        bucket: str,
+        *,
+        prefix: str | None = None,
+        exact: bool | None = None,
+        to: str | None = None,
+        ago_s: float | None = None,
+        take_back: bool | None = None,
+        into: str | None = None,
+        after: str | None = None,
+    ) -> models.UndoPreview:
+        """Says what an undo would change.
+
+        :param exact: Whether the prefix is one key.
+        :param to: The moment. Give this or `ago_s`.
+        :param ago_s: The moment in seconds before the gateway's present time.
+        :param take_back: Also delete the objects that an undo has brought back since the moment.
+        :param into: A new or empty bucket that gets a copy of the moment.
+        """
+        return self._json(
+            "POST",
+            "/undo/buckets/{bucket}/preview",
+            path={"bucket": bucket},
+            fields={
+                "prefix": prefix,
+                "exact": exact,
+                "to": to,
+                "ago_s": ago_s,
+                "take_back": take_back,
+                "into": into,
+                "after": after,
+            },
+        )
+
+    def start_undo(
+        self,
+        bucket: str,
+        *,
+        prefix: str | None = None,
+        exact: bool | None = None,
+        to: str | None = None,
+        ago_s: float | None = None,
+        take_back: bool | None = None,
+        into: str | None = None,
+    ) -> models.UndoJob:
+        """Begins to bring back what has been deleted or overwritten since a moment, and the bucket itself.
+
+        :param exact: Whether the prefix is one key.
+        :param to: The moment. Give this or `ago_s`.
+        :param ago_s: The moment in seconds before the gateway's present time.
+        :param take_back: Also delete the objects that an undo has brought back since the moment.
+        :param into: A new or empty bucket that gets a copy of the moment.
+        """
+        return self._json(
+            "POST",
+            "/undo/buckets/{bucket}/job",
+            path={"bucket": bucket},
+            fields={
+                "prefix": prefix,
+                "exact": exact,
+                "to": to,
+                "ago_s": ago_s,
+                "take_back": take_back,
+                "into": into,
+            },
+        )
+
+    def get_undo_job(self, bucket: str) -> models.LastUndo:
+        """Returns the bucket's last undo."""
+        return self._json("GET", "/undo/buckets/{bucket}/job", path={"bucket": bucket})
+
+    def cancel_undo(self, bucket: str) -> models.Outcome:
+        """Stops a running undo. What it has changed stays."""
+        return self._json("DELETE", "/undo/buckets/{bucket}/job", path={"bucket": bucket})
+
+    def erase_key(self, bucket: str, key: str) -> models.ErasedKey:
+        """Deletes all versions of a key for good, also those that are kept. A lock refuses it."""
+        return self._json(
+            "POST",
+            "/undo/buckets/{bucket}/erase",
+            path={"bucket": bucket},
+            fields={"key": key},
+        )
+
     def get_health(self) -> models.Health:
         """Returns the readiness for reads, with details for administrators."""
         return self._json("GET", "/health")

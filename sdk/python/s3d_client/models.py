@@ -474,6 +474,18 @@ EncryptionStatus = TypedDict("EncryptionStatus", {
     "settled": bool,
 })
 
+ErasedKey = TypedDict("ErasedKey", {
+    # Versions that were in the bucket.
+    "versions": int,
+    "kept_versions": int,
+    # Objects, present or kept, that share bytes with it.
+    "copies": "list[RemainingCopy]",
+    # Whether there may be copies that are not listed.
+    "more_copies": bool,
+    # Whether other stores may have it.
+    "replicated": bool,
+})
+
 ErasureCode = TypedDict("ErasureCode", {
     "data": int,
     "parity": int,
@@ -748,6 +760,21 @@ JoinConfig = TypedDict("JoinConfig", {
     "config": dict[str, Any],
 })
 
+KeptVersion = TypedDict("KeptVersion", {
+    "key": str,
+    "version_id": str,
+    "size": int,
+    "last_modified": str,
+    # An undo to a millisecond before this time brings it back.
+    "ended": str,
+    "overwritten": bool,
+})
+
+KeptVersionList = TypedDict("KeptVersionList", {
+    "versions": "list[KeptVersion]",
+    "next": str | None,
+})
+
 KeyList = TypedDict("KeyList", {
     "keys": "list[UserKey]",
 })
@@ -766,6 +793,10 @@ LackingRecoveryFile = TypedDict("LackingRecoveryFile", {
     "id": int,
     "host": str,
     "reason": str,
+})
+
+LastUndo = TypedDict("LastUndo", {
+    "job": "UndoJob | None",
 })
 
 LeavingNode = TypedDict("LeavingNode", {
@@ -1396,6 +1427,11 @@ RefusingDestinations = TypedDict("RefusingDestinations", {
     "destinations": list[str],
 })
 
+RemainingCopy = TypedDict("RemainingCopy", {
+    "bucket": str,
+    "key": str,
+})
+
 Remote = TypedDict("Remote", {
     "name": str,
     "endpoint": str,
@@ -1922,6 +1958,84 @@ Transfer = TypedDict("Transfer", {
     "from": int | None,
     "to": int,
     "shards": int,
+})
+
+UndoChange = TypedDict("UndoChange", {
+    "key": str,
+    "change": str,
+})
+
+UndoCounts = TypedDict("UndoCounts", {
+    # Deleted objects that come back.
+    "restored": int,
+    # Overwritten objects that get their former content.
+    "reverted": int,
+    # Objects that get their former tags.
+    "retagged": int,
+    # Objects that an earlier undo has brought back, and that go again.
+    "removed": int,
+    # Versions and delete markers that come back in a versioned bucket.
+    "versions": int,
+    # Objects that can't come back.
+    "failed": int,
+})
+
+UndoJob = TypedDict("UndoJob", {
+    "bucket": str,
+    "prefix": str,
+    "exact": bool,
+    "to": str,
+    # The bucket that is changed.
+    "target": str,
+    "started": str,
+    # incomplete: it has ended, but some objects could not come back.
+    "state": Literal["running", "done", "incomplete", "cancelled"],
+    "counts": "UndoCounts",
+    # The first failures.
+    "problems": list[str],
+    # Why a running job doesn't advance.
+    "waiting": str | None,
+})
+
+UndoPreview = TypedDict("UndoPreview", {
+    "to": str,
+    "counts": "UndoCounts",
+    "creates_bucket": bool,
+    "examples": "list[UndoChange]",
+    "problems": list[str],
+    "notes": list[str],
+    # When the newest object was written that came after the moment, and has been deleted or overwritten too.
+    "younger": str | None,
+    # The value of `after` for the rest. The counts of all pages add up.
+    "next": str | None,
+})
+
+UndoStatus = TypedDict("UndoStatus", {
+    "enabled": bool,
+    "default_window_s": float,
+    "buckets": "list[UndoWindow]",
+    "truncated": bool,
+})
+
+UndoWindow = TypedDict("UndoWindow", {
+    "bucket": str,
+    # Tells apart the buckets that have had this name.
+    "id": str,
+    # When the bucket itself was deleted.
+    "deleted": str | None,
+    # 0 if the bucket keeps nothing.
+    "window_s": float,
+    # Whether the window is `[gc] delay`, and yields when disks are full.
+    "default": bool,
+    # The earliest moment to which the bucket can go back now.
+    "back_to": str | None,
+    "kept_versions": int,
+    # Their size. Content that several share counts for each.
+    "kept_bytes": int,
+    # Whether these two are from an earlier count, or from a part.
+    "estimated": bool,
+    # The last undo.
+    "job": "UndoJob | None",
 })
 
 UnfinishedUpload = TypedDict("UnfinishedUpload", {

@@ -488,6 +488,18 @@ export interface EncryptionStatus {
   settled: boolean;
 }
 
+export interface ErasedKey {
+  /** Versions that were in the bucket. */
+  versions: number;
+  kept_versions: number;
+  /** Objects, present or kept, that share bytes with it. */
+  copies: RemainingCopy[];
+  /** Whether there may be copies that are not listed. */
+  more_copies: boolean;
+  /** Whether other stores may have it. */
+  replicated: boolean;
+}
+
 export interface ErasureCode {
   data: number;
   parity: number;
@@ -762,6 +774,21 @@ export interface JoinConfig {
   config: Record<string, unknown>;
 }
 
+export interface KeptVersion {
+  key: string;
+  version_id: string;
+  size: number;
+  last_modified: string;
+  /** An undo to a millisecond before this time brings it back. */
+  ended: string;
+  overwritten: boolean;
+}
+
+export interface KeptVersionList {
+  versions: KeptVersion[];
+  next: string | null;
+}
+
 export interface KeyList {
   keys: UserKey[];
 }
@@ -780,6 +807,10 @@ export interface LackingRecoveryFile {
   id: number;
   host: string;
   reason: string;
+}
+
+export interface LastUndo {
+  job: UndoJob | null;
 }
 
 export interface LeavingNode {
@@ -1410,6 +1441,11 @@ export interface RefusingDestinations {
   destinations: string[];
 }
 
+export interface RemainingCopy {
+  bucket: string;
+  key: string;
+}
+
 export interface Remote {
   name: string;
   endpoint: string;
@@ -1949,6 +1985,84 @@ export interface Transfer {
   from: number | null;
   to: number;
   shards: number;
+}
+
+export interface UndoChange {
+  key: string;
+  change: string;
+}
+
+export interface UndoCounts {
+  /** Deleted objects that come back. */
+  restored: number;
+  /** Overwritten objects that get their former content. */
+  reverted: number;
+  /** Objects that get their former tags. */
+  retagged: number;
+  /** Objects that an earlier undo has brought back, and that go again. */
+  removed: number;
+  /** Versions and delete markers that come back in a versioned bucket. */
+  versions: number;
+  /** Objects that can't come back. */
+  failed: number;
+}
+
+export interface UndoJob {
+  bucket: string;
+  prefix: string;
+  exact: boolean;
+  to: string;
+  /** The bucket that is changed. */
+  target: string;
+  started: string;
+  /** incomplete: it has ended, but some objects could not come back. */
+  state: 'running' | 'done' | 'incomplete' | 'cancelled';
+  counts: UndoCounts;
+  /** The first failures. */
+  problems: string[];
+  /** Why a running job doesn't advance. */
+  waiting: string | null;
+}
+
+export interface UndoPreview {
+  to: string;
+  counts: UndoCounts;
+  creates_bucket: boolean;
+  examples: UndoChange[];
+  problems: string[];
+  notes: string[];
+  /** When the newest object was written that came after the moment, and has been deleted or overwritten too. */
+  younger: string | null;
+  /** The value of `after` for the rest. The counts of all pages add up. */
+  next: string | null;
+}
+
+export interface UndoStatus {
+  enabled: boolean;
+  default_window_s: number;
+  buckets: UndoWindow[];
+  truncated: boolean;
+}
+
+export interface UndoWindow {
+  bucket: string;
+  /** Tells apart the buckets that have had this name. */
+  id: string;
+  /** When the bucket itself was deleted. */
+  deleted: string | null;
+  /** 0 if the bucket keeps nothing. */
+  window_s: number;
+  /** Whether the window is `[gc] delay`, and yields when disks are full. */
+  default: boolean;
+  /** The earliest moment to which the bucket can go back now. */
+  back_to: string | null;
+  kept_versions: number;
+  /** Their size. Content that several share counts for each. */
+  kept_bytes: number;
+  /** Whether these two are from an earlier count, or from a part. */
+  estimated: boolean;
+  /** The last undo. */
+  job: UndoJob | null;
 }
 
 export interface UnfinishedUpload {
@@ -4004,6 +4118,162 @@ export class Client {
       method: 'POST',
       route: '/tiers/{name}/take-over',
       path: { name: request.name },
+      options,
+    });
+  }
+
+  /** Lists the undo windows of up to 1,000 buckets, also of deleted ones. */
+  getUndoStatus(request: { bucket?: string | undefined } = {}, options?: CallOptions): Promise<UndoStatus> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/undo',
+      query: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Turns on undo, renames and copies without bytes in a store that was made before release 0.23. Earlier releases can't run it afterwards. */
+  enableUndo(options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({ method: 'POST', route: '/undo/enable', options });
+  }
+
+  /** Sets how long a bucket keeps what is deleted or overwritten. What is older is gone for good. */
+  setUndoWindow(
+    request: {
+      bucket: string;
+      /** 0 keeps nothing; null is the default. */
+      window_s: number | null;
+      /** Set it for the deleted buckets with this name, instead of the present one. */
+      deleted?: boolean | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'PUT',
+      route: '/undo/buckets/{bucket}/window',
+      path: { bucket: request.bucket },
+      fields: { window_s: request.window_s, deleted: request.deleted },
+      options,
+    });
+  }
+
+  /** Lists deleted and overwritten objects by key. A page can be empty without being the last. */
+  listKeptVersions(
+    request: {
+      bucket: string;
+      id?: string | undefined;
+      prefix?: string | undefined;
+      after?: string | undefined;
+      limit?: number | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<KeptVersionList> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/undo/buckets/{bucket}/kept',
+      path: { bucket: request.bucket },
+      query: { id: request.id, prefix: request.prefix, after: request.after, limit: request.limit },
+      options,
+    });
+  }
+
+  /** Says what an undo would change. */
+  previewUndo(
+    request: {
+      bucket: string;
+      prefix?: string | undefined;
+      /** Whether the prefix is one key. */
+      exact?: boolean | undefined;
+      /** The moment. Give this or `ago_s`. */
+      to?: string | undefined;
+      /** The moment in seconds before the gateway's present time. */
+      ago_s?: number | undefined;
+      /** Also delete the objects that an undo has brought back since the moment. */
+      take_back?: boolean | undefined;
+      /** A new or empty bucket that gets a copy of the moment. */
+      into?: string | undefined;
+      after?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<UndoPreview> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/undo/buckets/{bucket}/preview',
+      path: { bucket: request.bucket },
+      fields: {
+        prefix: request.prefix,
+        exact: request.exact,
+        to: request.to,
+        ago_s: request.ago_s,
+        take_back: request.take_back,
+        into: request.into,
+        after: request.after,
+      },
+      options,
+    });
+  }
+
+  /** Begins to bring back what has been deleted or overwritten since a moment, and the bucket itself. */
+  startUndo(
+    request: {
+      bucket: string;
+      prefix?: string | undefined;
+      /** Whether the prefix is one key. */
+      exact?: boolean | undefined;
+      /** The moment. Give this or `ago_s`. */
+      to?: string | undefined;
+      /** The moment in seconds before the gateway's present time. */
+      ago_s?: number | undefined;
+      /** Also delete the objects that an undo has brought back since the moment. */
+      take_back?: boolean | undefined;
+      /** A new or empty bucket that gets a copy of the moment. */
+      into?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<UndoJob> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/undo/buckets/{bucket}/job',
+      path: { bucket: request.bucket },
+      fields: {
+        prefix: request.prefix,
+        exact: request.exact,
+        to: request.to,
+        ago_s: request.ago_s,
+        take_back: request.take_back,
+        into: request.into,
+      },
+      options,
+    });
+  }
+
+  /** Returns the bucket's last undo. */
+  getUndoJob(request: { bucket: string }, options?: CallOptions): Promise<LastUndo> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/undo/buckets/{bucket}/job',
+      path: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Stops a running undo. What it has changed stays. */
+  cancelUndo(request: { bucket: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'DELETE',
+      route: '/undo/buckets/{bucket}/job',
+      path: { bucket: request.bucket },
+      options,
+    });
+  }
+
+  /** Deletes all versions of a key for good, also those that are kept. A lock refuses it. */
+  eraseKey(request: { bucket: string; key: string }, options?: CallOptions): Promise<ErasedKey> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/undo/buckets/{bucket}/erase',
+      path: { bucket: request.bucket },
+      fields: { key: request.key },
       options,
     });
   }

@@ -1,3 +1,5 @@
+import { undoMutants } from './undo_mutants.ts';
+
 /** A bug that is inserted by replacing source text. `find` must occur exactly once in the file. */
 export interface Mutant {
   readonly name: string;
@@ -430,4 +432,5 @@ export const mutants: readonly Mutant[] = [
     replace: ``,
     only: 'base/level/power_loss.test.ts',
   },
+  ...undoMutants,
 ];

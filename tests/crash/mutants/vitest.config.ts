@@ -24,7 +24,8 @@ export default defineConfig({
     pool: 'forks',
     // One failed test is enough to catch a mutant.
     bail: 1,
-    testTimeout: 30_000,
+    // A test that only runs out of time would count as a catch.
+    testTimeout: 120_000,
     hookTimeout: 30_000,
   },
 });

@@ -148,6 +148,14 @@ onAnyBackend((visit) => {
         ? route.fulfill({ contentType: 'application/xml', body })
         : route.fallback(),
     );
+    // A store from an earlier release can only copy and delete.
+    await page.route(/races.*renameObject/, (route) =>
+      route.fulfill({
+        status: 501,
+        contentType: 'application/xml',
+        body: '<Error><Code>NotImplemented</Code></Error>',
+      }),
+    );
     await visit.open('buckets?bucket=races');
     await begin('from', 'Rename');
     await type('to');
@@ -166,6 +174,28 @@ onAnyBackend((visit) => {
       'to/appears': 'second',
       'to/edited': 'first',
       'to/replaced': 'second',
+    });
+  });
+
+  test('a move within a bucket takes one step, and replaces nothing that appears meanwhile', async () => {
+    const { put, contents } = await bucketOf('steps');
+    for (const name of ['taken', 'rewritten']) await put(`from/${name}`, 'first');
+    for (const [name, key] of [
+      ['taken', 'to/taken'],
+      ['rewritten', 'from/rewritten'],
+    ] as const)
+      await before(
+        (method, url) => method === 'PUT' && url.includes(name),
+        () => put(key, 'second'),
+      );
+    await visit.open('buckets?bucket=steps');
+    await begin('from', 'Rename');
+    await type('to');
+    await button(visit.page, 'Done').waitFor();
+    expect(await contents()).toEqual({
+      'from/taken': 'first',
+      'to/rewritten': 'second',
+      'to/taken': 'second',
     });
   });
 

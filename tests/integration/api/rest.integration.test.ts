@@ -471,6 +471,26 @@ describe('the OpenAPI document', () => {
     }
   });
 
+  it('describes an undo', async () => {
+    const bucket = '/undo/buckets/undone';
+    await ok('POST /buckets?name=undone');
+    await ok('POST /undo/enable');
+    await ok(`PUT ${bucket}/window`, { json: { window_s: 600 } });
+    await ok('POST /objects/undone/a', { body: 'a' });
+    await ok('DELETE /objects/undone/a');
+    const { versions } = (await ok(`GET ${bucket}/kept`)).json as { versions: [{ last_modified: string }] };
+    const json = { to: versions[0].last_modified };
+    expect((await ok(`POST ${bucket}/preview`, { json })).json).toMatchObject({ counts: { restored: 1 } });
+    await ok('POST /jobs/undo/pause');
+    await ok(`POST ${bucket}/job`, { json });
+    await ok(`DELETE ${bucket}/job`);
+    await ok('POST /jobs/undo/resume');
+    expect((await ok(`GET ${bucket}/job`)).json).toMatchObject({ job: { state: 'cancelled' } });
+    expect((await ok('GET /undo?bucket=undone')).json).toMatchObject({ buckets: [{ kept_versions: 1 }] });
+    const erased = await ok(`POST ${bucket}/erase`, { json: { key: 'a' } });
+    expect(erased.json).toMatchObject({ kept_versions: 1 });
+  });
+
   it('describes the erasure code', async () => {
     await ok('POST /code/recode');
     await ok('GET /code');

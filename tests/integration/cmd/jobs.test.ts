@@ -15,7 +15,7 @@ async function start(backend: 'filesystem' | 'distributed') {
 it('lists, pauses and runs the jobs of the filesystem backend', async () => {
   const { admin, jobs, job } = await start('filesystem');
   expect((await jobs()).map(({ name }) => name).join(' ')).toBe(
-    'access-log comparison file-check gc lifecycle migration orphan-audit replication scrub site-exchange tier-check tiers usage',
+    'access-log comparison file-check gc lifecycle migration orphan-audit references replication scrub site-exchange tier-check tiers undo usage',
   );
   await expect
     .poll(() => job('lifecycle'))

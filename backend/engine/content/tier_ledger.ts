@@ -3,8 +3,8 @@ import { maxRowLocks, type Condition, type Operation } from '../../../s3db/datab
 import type { ChangeRows } from '../../object_changes.ts';
 import { deleteRow, unchanged } from '../../state/state_rows.ts';
 import { commit } from '../commit.ts';
-import type { OpenedContent } from '../content/find_content.ts';
-import { envelopeBytes } from '../content/remote_content.ts';
+import type { OpenedContent } from './find_content.ts';
+import { envelopeBytes } from './remote_content.ts';
 import type { EngineContext } from '../context.ts';
 import { mintId } from '../ids.ts';
 import {
