@@ -171,6 +171,16 @@ describe.each(await readdir(archives))('a store of format version %s', (version)
         };
         expect([await statusAfter(1.5e12), await statusAfter(1.7e12)]).toEqual([404, 200]);
       });
+
+      if (Number(version) < 16) return;
+      it.each(['undone', 'removed'])('brings back what the window of %s has kept', async (bucket) => {
+        const { running, expected } = store;
+        const job = `/undo/buckets/${bucket}/job`;
+        await running.admin('POST', job, { to: expected.undoTo });
+        await expect.poll(() => running.admin('GET', job)).toMatchObject({ job: { state: 'done' } });
+        const { body } = await running.send({ method: 'GET', bucket, key: 'source' });
+        expect(body).toEqual(noise(bucket, 20_000));
+      });
     },
   );
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { StoreClient } from './store.ts';
+import type { RunningStore, StoreClient } from './store.ts';
 
 const MiB = 1 << 20;
 /** Date that no test reaches. */
@@ -377,4 +377,18 @@ export async function fillSealed(writer: Writer): Promise<void> {
     `<ServerSideEncryptionConfiguration ${namespace}><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>team</KMSMasterKeyID></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`,
   );
   await writer.put({ bucket: 'sealed-by-default', key: 'document' }, text('by default', 30_000));
+}
+
+/** Writes a copy whose source only an undo window has, and a deleted bucket. Returns a moment before the deletions. */
+export async function fillUndone(writer: Writer, store: RunningStore): Promise<string> {
+  for (const bucket of ['undone', 'removed']) {
+    await writer.bucket(bucket);
+    await store.admin('PUT', `/undo/buckets/${bucket}/window`, { window_s: 366 * 86_400 });
+    await writer.put({ bucket, key: 'source' }, noise(bucket, 20_000));
+  }
+  await writer.copy({ bucket: 'undone', key: 'copy' }, 'source');
+  const moment = new Date().toISOString();
+  for (const bucket of ['undone', 'removed']) await writer.remove({ bucket, key: 'source' });
+  await store.send({ method: 'DELETE', bucket: 'removed' });
+  return moment;
 }

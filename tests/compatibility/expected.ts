@@ -26,6 +26,8 @@ export interface CleanStore {
   readonly answers?: Readonly<Record<string, object>>;
   /** A part of the export of users; since format version 6. */
   readonly exported?: object;
+  /** A moment to which two buckets can go back; since format version 16. */
+  readonly undoTo?: string;
 }
 
 /** SHA-256 of an object's content. Null if there is no such object. */

@@ -15,6 +15,7 @@ import {
   fillMinio,
   fillPlain,
   fillSealed,
+  fillUndone,
   nameOf,
   noise,
   otherAlgorithms,
@@ -95,6 +96,7 @@ async function fillStore(directory: string, backend: Backend): Promise<CleanStor
     const writer = new Writer(store, contents);
     await fillSealed(writer);
     await fillRemotes(store, contents);
+    const undoTo = await fillUndone(writer, store);
     await writer.setting(
       'tiered',
       'encryption',
@@ -139,6 +141,7 @@ async function fillStore(directory: string, backend: Backend): Promise<CleanStor
       reader,
       serviceKey,
       answers,
+      undoTo,
     };
   });
 }
