@@ -329,6 +329,9 @@ bench-binary: binary ## size, time to start and idle memory of the single execut
 bench-threads: $(WASM) ## four gateways beside one: the busiest thread's share (target: 22%) and the CPU time of a request (1.5 times)
 	node tests/bench/threads.ts $(ROUND_OPTIONS)
 
+bench-undo: $(WASM) ## bytes that a copy writes (target: 1 MiB), aws s3 mv beside MinIO (10 times as fast), and undo of 100,000 objects; BESIDE=../other-checkout: what a window costs
+	node tests/bench/undo.ts $(if $(MODE),--mode $(MODE)) $(if $(BESIDE),--only cost --other $(BESIDE))
+
 bench-archive: $(WASM) ## small PUTs and an idle store with and without the archive, on four disks and in one folder (target: 0.9 times the rate)
 	node tests/bench/archive.ts
 	node tests/bench/archive.ts --backend filesystem

@@ -13,7 +13,7 @@ export interface Target {
 }
 
 export interface Load {
-  readonly method: 'PUT' | 'GET' | 'HEAD';
+  readonly method: 'PUT' | 'GET' | 'HEAD' | 'DELETE';
   /** Returns path and query of the i-th request. */
   readonly path: (i: number) => string;
   readonly bodyBytes?: number;

@@ -55,6 +55,7 @@ async function startOneProcess(configFile: string, program: string): Promise<Run
     urls: [server.url],
     pids: [server.pid],
     directory: dirname(configFile),
+    configFile,
     caFile: join(dirname(configFile), 'data', 'certs', 'ca.pem'),
     stop: async () => {
       await server.kill('SIGTERM');
@@ -71,6 +72,7 @@ async function startCluster(configFile: string, program: string): Promise<Runnin
     pids: [...nodes.map(({ pid }) => pid), ...databasePids],
     databasePids,
     directory: dirname(configFile),
+    configFile,
     caFile: cluster.caFile,
     stop: () => cluster.stop('SIGTERM'),
   };

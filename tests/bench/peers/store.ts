@@ -7,6 +7,8 @@ export interface RunningStore {
   readonly databasePids?: readonly number[];
   /** Directory that has all its files. */
   readonly directory: string;
+  /** Only s3d has one. */
+  readonly configFile?: string;
   /** PEM file with the CA of its certificates. Plain HTTP doesn't need it. */
   readonly caFile: string;
   /** Ends its processes and removes its files. */
