@@ -172,10 +172,9 @@ export const requests = {
     },
     copyOntoItself: {
       request: 'A copy onto itself',
-      minio:
-        'It edits the metadata, and keeps the parts and their ETag. While versioning is suspended, it edits even a version that has an ID',
-      s3d: 'It writes a new object, as any copy does',
-      reason: 'The content of stored versions is never shared or edited',
+      minio: 'While versioning is suspended, it edits even a version that has an ID',
+      s3d: 'It writes a new version, as any copy does',
+      reason: 'Stored versions are never edited',
     },
     unknownGrants: {
       request: 'A bucket policy that allows an action which MinIO lacks, other than those for ACLs',
