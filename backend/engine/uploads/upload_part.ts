@@ -9,7 +9,7 @@ import { checkSize, checksumField, discard, ingest, type IngestedContent } from 
 import { refuse, type EngineContext } from '../context.ts';
 import { ingestFrom, sourceRequest } from '../objects/copy_object.ts';
 import { makeGarbage } from '../versions/version_change.ts';
-import { findObject, openObject } from '../objects/get_object.ts';
+import { findObject, openObject, type FoundObject } from '../objects/get_object.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkSourcePreconditions } from '../objects/preconditions.ts';
@@ -51,7 +51,8 @@ export async function uploadPartCopy(
   checkUploadKey(target.upload.row.sse, request.customerKey);
   const source = sourceRequest(request.source, request.signal);
   const { range } = request;
-  const { head } = await findObject(context, source, checkSourcePreconditions);
+  const first = { target, found: await findObject(context, source, checkSourcePreconditions) };
+  const { head } = first.found;
   if (range !== undefined && (range.start > range.end || range.end >= head.sizeBytes)) {
     refuseSourceRange(range, head.sizeBytes);
   }
@@ -64,7 +65,7 @@ export async function uploadPartCopy(
     );
   }
   const shared = canShare(context, target.bucket.row)
-    ? await commit(context, (round) => proposeShared(context, request, round))
+    ? await commit(context, (round) => proposeShared(context, request, { round, ...(round === 0 && first) }))
     : undefined;
   if (shared !== undefined) {
     context.wakeGarbage();
@@ -87,14 +88,17 @@ export async function uploadPartCopy(
 async function proposeShared(
   context: EngineContext,
   request: UploadPartCopyRequest,
-  round: number,
+  {
+    round,
+    ...known
+  }: { readonly round: number; readonly target?: UploadTarget; readonly found?: FoundObject },
 ): Promise<Proposal<PartWritten | undefined>> {
   const { key, partNumber, range } = request;
-  const target = await readUpload(context, request);
+  const target = known.target ?? (await readUpload(context, request));
   const [bucket, upload] = [target.bucket.row, target.upload.row];
   checkNotBlocked(bucket, upload.sse);
   const source = sourceRequest(request.source, request.signal);
-  const found = await findObject(context, source, checkSourcePreconditions);
+  const found = known.found ?? (await findObject(context, source, checkSourcePreconditions));
   const { piece, algorithm } = pieceAt(found, { range, upload }) ?? {};
   const ofCopy = { found, bucket, key, owner: upload.owner, storageClass: upload.storageClass, round };
   const share =
