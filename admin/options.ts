@@ -55,7 +55,7 @@ export interface AdminOptions {
   readonly maintenance?: Maintenance | undefined;
   /** Storage classes in remotes. If absent, there are no routes for them. */
   readonly tiers?: Tiers | undefined;
-  /** What was deleted or overwritten. If absent, there are no routes for it. */
+  /** The undo windows. If absent, there are no routes for them. */
   readonly undo?: Undo | undefined;
   /** Absent for the filesystem backend. */
   readonly recoveryKey?: RecoveryKeyControl | undefined;

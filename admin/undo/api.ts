@@ -85,7 +85,9 @@ export type DescribedWindow = Json<typeof window>;
 export type DescribedKeptVersion = Json<typeof keptVersion>;
 export type DescribedPreview = Json<typeof preview>;
 
-/** What was deleted or overwritten, in the buckets of all accounts. */
+export type Moment = z.infer<z.ZodObject<typeof moment>>;
+
+/** The deleted and overwritten objects, in the buckets of all accounts. */
 export const undo = {
   'GET /undo': {
     id: 'getUndoStatus',

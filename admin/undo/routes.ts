@@ -1,21 +1,12 @@
 import type { Hono } from 'hono';
 import type { UndoJob } from '../../backend/engine/rows/undo_rows.ts';
 import type { UndoRequest } from '../../backend/engine/undo/order.ts';
-import type { WindowStatus } from '../../backend/engine/undo/undo.ts';
+import type { WindowStatus } from '../../backend/engine/undo/status.ts';
 import { isoTime } from '../../base/time/iso_time.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import { done, Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
-import { undo as api, type DescribedUndoJob, type DescribedWindow } from './api.ts';
-
-interface Moment {
-  readonly prefix?: string | undefined;
-  readonly exact?: boolean | undefined;
-  readonly to?: string | undefined;
-  readonly ago_s?: number | undefined;
-  readonly take_back?: boolean | undefined;
-  readonly into?: string | undefined;
-}
+import { undo as api, type DescribedUndoJob, type DescribedWindow, type Moment } from './api.ts';
 
 export function undoRoutes({ undo, access }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(api);

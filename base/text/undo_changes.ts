@@ -1,4 +1,4 @@
-/** What an undo changes, for the command line and the console. */
+/** Describes the changes of an undo, for the command line and the console. */
 import { counted } from './counted.ts';
 
 type Counts = Readonly<

@@ -24,7 +24,7 @@ const MiB = 1 << 20;
 
 describe('a cluster of three database and five shard processes, RS(3,2)', () => {
   let store: Awaited<ReturnType<typeof startDistributed>>;
-  /** What was acknowledged: key -> SHA-256. */
+  /** The SHA-256 of each acknowledged object, by its key. */
   const acknowledged = new Map<string, string>();
 
   const endpoint = (id: number): Endpoint => store.cluster.endpoint(id);

@@ -8,7 +8,7 @@ import type { EngineContext } from '../context.ts';
 import { decodeContent } from '../rows/content_row.ts';
 import { ownerGone, readReferences } from '../rows/reference_rows.ts';
 import { deletedKey } from '../rows/row_keys.ts';
-import { findKept } from '../rows/undo_rows.ts';
+import { findKept } from '../undo/history.ts';
 
 /** A further object is listed by the first read that fails once there is room, or by the scrubber of files. */
 export const maxListedDamage = 100;
@@ -53,7 +53,7 @@ const listRow = defineRow({
   },
 });
 
-type Context = Pick<EngineContext, 'state' | 'logger'>;
+type Context = Pick<EngineContext, 'state' | 'logger' | 'settingTexts'>;
 
 export interface DamageReport {
   readonly objects: readonly Damage[];
@@ -71,13 +71,14 @@ export async function listedDamage(context: Context): Promise<readonly Damage[]>
 }
 
 /** Returns whether the object has been replaced or deleted. */
-async function isDeleted({ state }: Context, damage: ReadObject): Promise<boolean> {
+async function isDeleted(context: Context, damage: ReadObject): Promise<boolean> {
+  const { state } = context;
   if (await state.exists('objects', deletedKey(damage.contentId))) return true;
   if (!(await state.exists('objects', damage.contentId))) return isAbsenceCertain(state);
   // Content outlives its version in an undo window, and as long as copies share it.
   return (
     (await state.exists('state', ownerGone(damage.contentId).key)) ||
-    (await findKept(state, damage)) !== undefined
+    (await findKept(context, damage)) !== undefined
   );
 }
 

@@ -1,4 +1,4 @@
-/** What garbage collection does about references. docs/internals/undo.md explains why this frees no byte too early. */
+/** Garbage collection of content that has references. docs/internals/undo.md explains why this frees no byte too early. */
 import type { Batch } from '../../../s3db/database.ts';
 import { isAbsenceCertain } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';

@@ -18,7 +18,7 @@ interface Copy {
   readonly key: string;
   readonly owner: Owner;
   readonly storageClass: string;
-  /** What the copy would get if its bytes were written. */
+  /** The protection that the copy would get if its bytes were written. */
   readonly protection: Protection;
   readonly round: number;
 }

@@ -11,12 +11,9 @@ import {
   optional,
   text,
 } from '../../state/fields.ts';
-import type { GlobalState } from '../../state/global_state.ts';
-import { defineRow, type ReadRow, type StateRow } from '../../state/row.ts';
-import { bytesEqual } from '../../../s3db/key_bytes.ts';
+import { defineRow, type StateRow } from '../../state/row.ts';
 import { decodeBucket, encodeBucket, type BucketRow } from './bucket_row.ts';
-import type { ObjectName } from './reference_rows.ts';
-import { bucketKey, escapeZeros, keyOfOrdered } from './row_keys.ts';
+import { escapeZeros, keyOfOrdered } from './row_keys.ts';
 import { decodeVersion, encodeVersion, type VersionRow } from './version_row.ts';
 
 const bucketIdBytes = 16;
@@ -107,32 +104,7 @@ export function deletedBuckets(name?: string): StateRow<DeletedBucket> {
   return name === undefined ? deletedBucketRows : deletedBucketRows.at(name, '\0');
 }
 
-/** Returns the IDs of the present bucket with this name, if it has a window, and of the deleted ones. */
-async function historiesOf(state: GlobalState, name: string): Promise<Uint8Array[]> {
-  // The bucket is read first, so that one which is being deleted is found at least once.
-  const present = await state.get('buckets', bucketKey(name));
-  const { id, undo } = present === undefined ? {} : decodeBucket(present);
-  const ids = await Array.fromAsync(deletedBuckets(name).scan(state), ({ row }) => row.bucket.id);
-  return id === undefined || undo === undefined || ids.some((one) => bytesEqual(one, id))
-    ? ids
-    : [id, ...ids];
-}
-
-/** Returns the entry that owns the content of a version which this object had. */
-export async function findKept(
-  state: GlobalState,
-  { bucket, key, contentId }: ObjectName & { readonly contentId: Uint8Array },
-): Promise<ReadRow<UndoEntry> | undefined> {
-  for (const id of await historiesOf(state, bucket)) {
-    for await (const entry of entriesOf(id, key).scan(state)) {
-      const version = keptObject(entry.row);
-      if (version !== undefined && bytesEqual(version.contentId, contentId)) return entry;
-    }
-  }
-  return undefined;
-}
-
-/** What is known of all entries of a bucket. Each batch that lets entries expire requires this row to be unchanged. */
+/** The summary of a bucket's entries. Each batch that lets entries expire requires this row to be unchanged. */
 export interface UndoLog {
   /** Entries that ended after this time are all there. */
   readonly horizonMs: number;
@@ -167,7 +139,7 @@ export const undoLogs = defineRow<UndoLog>({
   },
 });
 
-/** What an undo changes. All but `versions` count keys. */
+/** The changes of an undo. All but `versions` count keys. */
 export interface UndoCounts {
   /** Deleted objects that come back. */
   readonly restored: number;

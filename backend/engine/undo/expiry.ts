@@ -161,7 +161,7 @@ class BucketSweep {
     this.#log = options.log;
   }
 
-  /** What decides when the entries are due. */
+  /** The settings that decide when the entries are due. */
   get basis(): string {
     return `${this.#windowMs} ${this.#options.heldAfterMs}`;
   }

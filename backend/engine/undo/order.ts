@@ -42,7 +42,7 @@ export interface Resolved {
   readonly log: ReadRow<UndoLog> | undefined;
   /** The settings with which the target must be created. Absent if it exists. */
   readonly newSettings?: ReadonlyMap<BucketSetting, string>;
-  /** What the operator should know, in whole sentences. */
+  /** Remarks for the operator, in whole sentences. */
   readonly notes: readonly string[];
 }
 

@@ -99,7 +99,7 @@ class KeyPlan {
   readonly #options: PlanOptions;
   /** The newest version or delete marker of the moment. */
   #top: Past | undefined;
-  /** What has been put above the versions of the moment, up to a limit. */
+  /** The versions and markers that were put above those of the moment, up to a limit. */
   readonly #newer: VersionRow[] = [];
   /** The versions whose tags have changed since, as they were before the first change. */
   readonly #retagged = new Map<string, VersionRow>();

@@ -1,7 +1,5 @@
 /** Turns one step of an undo into a batch. A step whose work is done changes nothing, so each can be repeated. */
 import { isDeepStrictEqual } from 'node:util';
-import { mapConcurrently } from '../../../base/async/concurrently.ts';
-import { endStream } from '../../../base/async/owned_stream.ts';
 import { given } from '../../../base/given.ts';
 import type { Batch, Condition } from '../../../s3db/database.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
@@ -9,7 +7,6 @@ import type { Bucket } from '../../backend.ts';
 import { isFenced } from '../../replication_configuration.ts';
 import { unchanged } from '../../state/state_rows.ts';
 import type { Proposal } from '../commit.ts';
-import { remoteReader } from '../content/remote_content.ts';
 import { requireContent, shareContent, stillOwns, type Share } from '../content/sharing.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { mintVersionId } from '../ids.ts';
@@ -26,13 +23,13 @@ import { headOf, readNamed, readNull, readRow, readTarget, type Target } from '.
 import { hasSameTags, proposeUpdate } from '../versions/update_version.ts';
 import type { NewHead, VersionFields } from '../versions/version_change.ts';
 import { NULL_VERSION, versioningOfKey } from '../versions/versioning.ts';
+import type { ByteCheck } from './check_bytes.ts';
 import { nameOf, type Past, type Step } from './plan.ts';
 
 /** Versions of one key and millisecond that are compared. */
 const maxTies = 100;
-const checksAtOnce = 4;
 
-/** What a step has changed. */
+/** The change that a step has made. */
 export interface Effect {
   /** The object that the key shows. */
   readonly before: VersionRow | undefined;
@@ -47,8 +44,8 @@ const nothing: Rows = { conditions: [], operations: [] };
 export interface StepOptions {
   readonly order: UndoOrder;
   readonly round: number;
-  /** Whether the batch is only looked at. It then leaves the content alone. */
-  readonly isPreview?: boolean;
+  /** Absent in a preview, whose batch is only looked at. It then leaves the content alone. */
+  readonly checkBytes?: ByteCheck;
 }
 
 /** @throws BackendError if the step can't be done; ServiceUnavailable and SlowDown if it can't be done now */
@@ -231,7 +228,7 @@ class Restore {
   }
 
   async #returning(past: Past): Promise<Returning> {
-    const { order, round, isPreview = false } = this.#options;
+    const { order, round, checkBytes } = this.#options;
     const { bucket, key } = this.#target;
     const { acl, owner, ...portable } = portableFields(past.row);
     const fields = {
@@ -244,12 +241,12 @@ class Restore {
     const { row, isOwned } = await this.#findOwner(past);
     if (row.isAtSource === true) refuse('NoSuchKey', "Its bytes had not arrived from a migration's source.");
     const { contentId, storageClass } = row;
-    if (isPreview) return { fields: { ...fields, contentId }, conditions: [] };
+    if (checkBytes === undefined) return { fields: { ...fields, contentId }, conditions: [] };
     const share = await shareContent(this.#context, {
       ...{ source: await requireContent(this.#context, contentId), storageClass, round },
       ...{ from: { bucket: order.bucket, key }, to: { bucket: bucket.row.name, key } },
     });
-    if (past.entryKey !== undefined) await checkBytes(this.#context, share);
+    if (past.entryKey !== undefined) await checkBytes(share);
     return {
       fields: { ...fields, contentId: share.contentId, storageClass },
       share,
@@ -305,27 +302,6 @@ class Restore {
       ],
     };
   }
-}
-
-/**
- * Reads a byte of each piece, because metadata from a backup can have entries whose content was freed after the backup.
- * @throws ContentMissingError, ContentDamagedError
- */
-async function checkBytes(context: EngineContext, { pieces }: Share): Promise<void> {
-  const { data } = context;
-  const range = { offset: 0, lengthBytes: 1 };
-  await mapConcurrently(pieces, checksAtOnce, async ({ locator, remote, sizeBytes }) => {
-    if (sizeBytes === 0 || (locator !== undefined && data.isInline?.(locator) === true)) return;
-    const stream = await (locator === undefined
-      ? remote && remoteReader(context, remote, undefined)(range)
-      : data.read(locator, { range }));
-    if (stream === undefined) return;
-    try {
-      await Array.fromAsync(stream);
-    } finally {
-      await endStream(stream);
-    }
-  });
 }
 
 /** Returns whether a present version is a past one, or has come back for it under another ID. */

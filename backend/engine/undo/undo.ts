@@ -1,7 +1,6 @@
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { given } from '../../../base/given.ts';
 import { isoTime } from '../../../base/time/iso_time.ts';
-import { toHex } from '../../../s3db/key_bytes.ts';
 import { isFenced } from '../../replication_configuration.ts';
 import { scanPages } from '../../state/state_rows.ts';
 import { switchUndoOn, undoSwitch } from '../../state/undo_switch.ts';
@@ -11,32 +10,19 @@ import { refuse, type EngineContext } from '../context.ts';
 import { readBucket } from '../read_bucket.ts';
 import { decodeBucket } from '../rows/bucket_row.ts';
 import type { ObjectName } from '../rows/reference_rows.ts';
-import {
-  deletedBuckets,
-  emptyLog,
-  entriesUnder,
-  keptObject,
-  keyOfEntry,
-  undoEntries,
-  undoJobs,
-  undoLogs,
-  type UndoJob,
-} from '../rows/undo_rows.ts';
-import type { VersionRow } from '../rows/version_row.ts';
+import { emptyLog, undoJobs, undoLogs, type UndoJob } from '../rows/undo_rows.ts';
 import { translateErrors } from '../translate_errors.ts';
 import { eraseKey, type Erased } from './erase.ts';
-import { historiesNamed, horizonOf, type History } from './history.ts';
+import { historiesNamed } from './history.ts';
 import { refuseWithout, resolveOrder, type UndoRequest } from './order.ts';
+import { listKept, readStatus, type KeptPage, type KeptRequest, type UndoStatus } from './status.ts';
 import { noChanges, sumOfCounts, undoPages, type UndoPage } from './undo_run.ts';
 import type { UndoWorker } from './undo_worker.ts';
 import { changeWindow, refuseIfRunning, setWindowOfDeleted } from './windows.ts';
 
 const undoFormat = 16;
 const maxWindowMs = 366 * 86_400_000;
-const maxListedBuckets = 1000;
 const bucketsAtOnce = 16;
-/** Entries that are counted for the status. Beyond that, it shows the count of the last expiry. */
-const countedEntries = { ofOne: 10_000, ofAll: 1000 };
 /** Time after which a preview answers with what it has found so far. */
 const previewMs = 5000;
 
@@ -45,36 +31,11 @@ interface GarbagePort {
   hurry(): void;
 }
 
-export interface WindowStatus {
-  readonly bucket: string;
-  /** Tells apart the buckets that have had this name. */
-  readonly id: string;
-  readonly deletedMs: number | undefined;
-  /** 0 if the bucket keeps nothing. */
-  readonly windowMs: number;
-  /** Whether the window is `[gc] delay`, and yields when disks are full. */
-  readonly isDefault: boolean;
-  /** The earliest moment to which the bucket can go back now. */
-  readonly backToMs: number | undefined;
-  readonly versions: number;
-  readonly bytes: number;
-  /** Whether these two are from an earlier count, or from a part of the entries. */
-  readonly isEstimated: boolean;
-  readonly job: UndoJob | undefined;
-}
-
 export interface UndoPreview extends Omit<UndoPage, 'after' | 'obstacle'> {
   readonly createsBucket: boolean;
   readonly notes: readonly string[];
   /** The key after which the preview goes on; undefined at its end. */
   readonly next: string | undefined;
-}
-
-export interface KeptVersion {
-  readonly key: string;
-  readonly version: VersionRow;
-  readonly isOverwritten: boolean;
-  readonly endedMs: number;
 }
 
 /** The undo windows as administrators see and use them, in the buckets of all accounts. Methods throw BackendError. */
@@ -137,62 +98,14 @@ export class Undo {
   }
 
   /** Returns the windows of all buckets, also of deleted ones, or of those that have had one name. */
-  status(name?: string): Promise<{
-    readonly isEnabled: boolean;
-    readonly defaultWindowMs: number;
-    readonly buckets: readonly WindowStatus[];
-    readonly isTruncated: boolean;
-  }> {
-    const context = this.#context;
-    return this.#run(async () => {
-      const names = name === undefined ? await this.#names() : [name];
-      const limit = name === undefined ? countedEntries.ofAll : countedEntries.ofOne;
-      const delayMs = await this.#garbage.readDelayMs();
-      const buckets = await mapConcurrently(names.slice(0, maxListedBuckets), bucketsAtOnce, async (one) =>
-        mapConcurrently(await historiesNamed(context, one), 1, (history) =>
-          this.#statusOf(history, { limit, delayMs }),
-        ),
-      );
-      if (name !== undefined && buckets.flat().length === 0)
-        refuse('NoSuchBucket', `There is no bucket ${name}, and none of this name is kept.`);
-      const isEnabled = (await undoSwitch.read(context.state)) !== undefined;
-      return {
-        isEnabled,
-        defaultWindowMs: delayMs,
-        buckets: buckets.flat(),
-        isTruncated: names.length > maxListedBuckets,
-      };
-    });
+  status(name?: string): Promise<UndoStatus> {
+    return this.#run(async () =>
+      readStatus(this.#context, { name, delayMs: await this.#garbage.readDelayMs() }),
+    );
   }
 
-  /** Returns a page of the deleted and overwritten objects in the order of their keys. It can be empty without being the last. */
-  kept(request: {
-    readonly bucket: string;
-    /** Default: the newest bucket with this name. */
-    readonly id?: string | undefined;
-    readonly prefix: string;
-    readonly after?: Uint8Array | undefined;
-    readonly limit: number;
-  }): Promise<{ readonly versions: readonly KeptVersion[]; readonly next: Uint8Array | undefined }> {
-    return this.#run(async () => {
-      const { bucket, id, prefix, after: startAfter, limit } = request;
-      const history = (await historiesNamed(this.#context, bucket)).findLast(
-        (one) => (id ?? toHex(one.bucket.id)) === toHex(one.bucket.id),
-      );
-      if (history === undefined)
-        refuse('NoSuchBucket', `There is no bucket ${bucket}, and none of this name is kept.`);
-      const rows = { table: 'state', prefix: entriesUnder(history.bucket.id, prefix).key, limit } as const;
-      const { items, next } = await this.#context.state.scan({ ...rows, ...given({ startAfter }) });
-      const versions = items.flatMap(({ key, value }) => {
-        const entry = undoEntries.decode(value);
-        const version = keptObject(entry);
-        const { kind, endedMs } = entry;
-        return version === undefined
-          ? []
-          : { key: keyOfEntry(key), version, isOverwritten: kind === 'overwritten', endedMs };
-      });
-      return { versions, next };
-    });
+  kept(request: KeptRequest): Promise<KeptPage> {
+    return this.#run(() => listKept(this.#context, request));
   }
 
   /** Says what `start` would change, for the keys after `after`. It changes nothing. */
@@ -311,41 +224,6 @@ export class Undo {
         'This site takes no writes, because the other site of its pair has taken over.',
       );
     await createBucket(context, { bucket: order.target, owner, region, settings, mustBeNew: true });
-  }
-
-  async #names(): Promise<string[]> {
-    const { state } = this.#context;
-    const limit = maxListedBuckets + 1;
-    const present = await state.scan({ table: 'buckets', prefix: new Uint8Array(0), limit });
-    const deleted = await state.scan({ table: 'state', prefix: deletedBuckets().key, limit });
-    const names = [
-      ...present.items.map(({ value }) => decodeBucket(value).name),
-      ...deleted.items.map(({ value }) => deletedBuckets().decode(value).bucket.name),
-    ];
-    return [...new Set(names)].sort();
-  }
-
-  async #statusOf(
-    { bucket, deleted }: History,
-    { limit, delayMs }: { readonly limit: number; readonly delayMs: number },
-  ): Promise<WindowStatus> {
-    const { state } = this.#context;
-    const [log = emptyLog, job, { items, truncated }] = await Promise.all([
-      undoLogs.at(bucket.id).read(state),
-      undoJobs.at(bucket.id).read(state),
-      state.scan({ table: 'state', prefix: undoEntries.at(bucket.id).key, limit }),
-    ]);
-    const kept = items.flatMap(({ value }) => keptObject(undoEntries.decode(value)) ?? []);
-    const counted = { versions: kept.length, bytes: kept.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) };
-    const { versions, bytes } = truncated && log.versions > counted.versions ? log : counted;
-    const horizonMs = horizonOf(this.#context, bucket, log);
-    return {
-      ...{ bucket: bucket.name, id: toHex(bucket.id), deletedMs: deleted?.endedMs },
-      windowMs: horizonMs === undefined ? 0 : (bucket.undo?.windowMs ?? delayMs),
-      isDefault: horizonMs !== undefined && bucket.undo?.windowMs === undefined,
-      backToMs: horizonMs === undefined ? undefined : Math.max(horizonMs, bucket.createdMs),
-      ...{ versions, bytes, isEstimated: truncated, job },
-    };
   }
 
   #run<T>(work: () => Promise<T>): Promise<T> {

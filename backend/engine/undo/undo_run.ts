@@ -10,11 +10,14 @@ import { PendingRows } from '../pending_rows.ts';
 import { findBucket } from '../read_bucket.ts';
 import type { UndoCounts, UndoOrder } from '../rows/undo_rows.ts';
 import { versioningOf } from '../versions/versioning.ts';
+import { byteCheck, checksAllBytes } from './check_bytes.ts';
 import { planUndo, type Step } from './plan.ts';
 import { isTwin, proposeStep, type Effect } from './steps.ts';
 
 const stepsPerPage = 1024;
 const keysPerPage = 10_000;
+/** Where content is read, this keeps the pages short. Only between them is a job saved or cancelled. */
+const readBytesPerPage = 1024 ** 3;
 const keysAtOnce = 64;
 const maxExamples = 10;
 
@@ -51,6 +54,7 @@ interface RunOptions {
   readonly after: string | undefined;
   /** For a preview, which changes nothing: whether a target that doesn't exist yet will have versioning. */
   readonly preview?: { readonly isVersioned: boolean };
+  readonly signal?: AbortSignal;
 }
 
 export async function* undoPages(context: EngineContext, options: RunOptions): AsyncGenerator<UndoPage> {
@@ -68,14 +72,15 @@ export async function* undoPages(context: EngineContext, options: RunOptions): A
     restoresVersions: isVersioned && !order.isCopy,
     removesMarkers: target?.row.settings.has('replication') !== true,
   });
+  const maxBytes = preview === undefined && checksAllBytes(context) ? readBytesPerPage : Infinity;
   let { after } = options;
-  let page = { steps: [] as Step[], keys: 0, after, youngerMs: -Infinity };
+  let page = { steps: [] as Step[], keys: 0, bytes: 0, after, youngerMs: -Infinity };
   const finishPage = async (): Promise<UndoPage> => {
     const { steps, youngerMs } = page;
-    const outcomes = await (preview === undefined ? apply : tryOut)(context, order, steps);
+    const outcomes = await (preview === undefined ? apply : tryOut)(context, options, steps);
     const tally = tallyOf(steps, outcomes);
     if (tally.obstacle === undefined) ({ after } = page);
-    page = { steps: [], keys: 0, after, youngerMs: -Infinity };
+    page = { steps: [], keys: 0, bytes: 0, after, youngerMs: -Infinity };
     return { ...tally, after, youngerMs: youngerMs === -Infinity ? undefined : youngerMs };
   };
   for await (const item of plan) {
@@ -83,28 +88,42 @@ export async function* undoPages(context: EngineContext, options: RunOptions): A
       page.keys++;
       page.after = item.key;
       page.youngerMs = Math.max(page.youngerMs, item.youngerMs ?? -Infinity);
-    } else page.steps.push(item);
+    } else {
+      page.steps.push(item);
+      if ('past' in item && item.past.entryKey !== undefined) page.bytes += item.past.row.sizeBytes;
+    }
     // A page ends with a key, unless that key alone has more steps than a page.
     const limit = item.kind === 'end' ? stepsPerPage : 2 * stepsPerPage;
-    if (page.steps.length >= limit || page.keys >= keysPerPage) yield await finishPage();
+    const isLong = item.kind === 'end' && page.bytes >= maxBytes;
+    if (page.steps.length >= limit || page.keys >= keysPerPage || isLong) yield await finishPage();
   }
   yield await finishPage();
 }
 
 type Outcomes = readonly PromiseSettledResult<Effect>[];
 
-function apply(context: EngineContext, order: UndoOrder, steps: readonly Step[]): Promise<Outcomes> {
+function apply(
+  context: EngineContext,
+  { order, signal }: RunOptions,
+  steps: readonly Step[],
+): Promise<Outcomes> {
+  const checkBytes = byteCheck(context, signal);
   return commitMany(
     context,
     steps.map((step) => ({
       object: step.key,
-      attempt: (current: EngineContext, round: number) => proposeStep(current, step, { order, round }),
+      attempt: (current: EngineContext, round: number) =>
+        proposeStep(current, step, { order, round, checkBytes }),
     })),
   );
 }
 
 /** Returns what `apply` would. */
-async function tryOut(context: EngineContext, order: UndoOrder, steps: readonly Step[]): Promise<Outcomes> {
+async function tryOut(
+  context: EngineContext,
+  { order }: RunOptions,
+  steps: readonly Step[],
+): Promise<Outcomes> {
   if (order.targetId.length === 0)
     return steps.map((step) => ({ status: 'fulfilled', value: inEmptyBucket(step) }));
   const keys = [...Map.groupBy(steps, ({ key }) => key).values()];
@@ -112,7 +131,7 @@ async function tryOut(context: EngineContext, order: UndoOrder, steps: readonly 
     const pending = new PendingRows();
     const after = { ...context, state: pending.over(context.state) };
     const tryOne = async (step: Step): Promise<Effect> => {
-      const { operations, result } = await proposeStep(after, step, { order, round: 0, isPreview: true });
+      const { operations, result } = await proposeStep(after, step, { order, round: 0 });
       pending.add(operations);
       return result;
     };

@@ -59,8 +59,11 @@ export class UndoWorker extends EngineJob {
       from = { bytes: rows.encode(to), row: to };
       return true;
     };
-    for await (const page of undoPages(this.#context, { order: found.row, after: found.row.after })) {
-      const { after, counts, obstacle } = page;
+    const { signal } = run;
+    for await (const page of undoPages(this.#context, { order: found.row, after: found.row.after, signal })) {
+      const { after, counts } = page;
+      // Reads that a stop of the process has ended are no failure. The page is done again all the same.
+      const obstacle = signal.aborted ? undefined : page.obstacle;
       const isSaved = await save({
         after,
         counts: sumOfCounts(from.row.counts, counts),

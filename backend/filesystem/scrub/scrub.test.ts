@@ -84,9 +84,9 @@ async function setUp() {
   });
 }
 
-async function flip(file = ''): Promise<void> {
+async function flip(file = '', at = 10): Promise<void> {
   const bytes = await readFile(file);
-  bytes[10] = bytes[10]! ^ 1;
+  bytes[at] = bytes[at]! ^ 1;
   await writeFile(file, bytes);
 }
 
@@ -117,6 +117,27 @@ test('names damaged, short and missing files of objects and parts, until they ar
   await store.putAll(['short']);
   await store.deleteAll(['parts']);
   expect(await store.names()).toEqual([]);
+});
+
+test('an undo does not bring back an object that was damaged while no scrub saw it', async () => {
+  const store = await setUp();
+  const { engine, at, added } = store;
+  const { bucket } = at('');
+  await engine.undo.enable();
+  const [file = ''] = await added(() => put(engine, at('damaged'), patternOf(9 * 1024 ** 2)));
+  await put(engine, at('good'), patternOf(9 * 1024 ** 2));
+  const toMs = Date.now() + 1;
+  await expect.poll(() => Date.now()).toBeGreaterThan(toMs);
+  await store.putAll(['damaged', 'good']);
+  await flip(file, 8 * 1024 ** 2);
+
+  await engine.undo.start({ bucket, toMs });
+  await expect.poll(async () => (await engine.undo.lastJob(bucket))?.state, patience).toBe('finished');
+  expect(await engine.undo.lastJob(bucket)).toMatchObject({
+    counts: { reverted: 1, failed: 1 },
+    problems: [expect.stringContaining('"damaged": Its bytes are missing or damaged')],
+  });
+  expect(await engine.headObject(at('damaged'))).toMatchObject({ sizeBytes: 100 });
 });
 
 test('does not report an object that is deleted under its hands', async () => {

@@ -164,7 +164,7 @@ export const undoMutants = [
     name: 'an undo does not look for the bytes',
     bug: 'An object without content comes back.',
     file: 'backend/engine/undo/steps.ts',
-    find: `await checkBytes(this.#context, share);`,
+    find: `await checkBytes(share);`,
     replace: `;`,
     only: 'backend/engine/undo/undo.test.ts',
   },
