@@ -5,11 +5,14 @@ import { twoSites } from '../pair/two_sites.ts';
 import { Site } from '../site.ts';
 import { bucket } from '../store.ts';
 import { World } from '../world.ts';
+import { CodedSite } from './coded_site.ts';
 import { Play, type Stage } from './play.ts';
 
 const first = (Number(process.env['S3D_TEST_SEED'] ?? 1) - 1) * 1000;
 const count = Number(process.env['S3D_UNDO_SEEDS'] ?? 40);
 const seeds = (length: number): number[] => Array.from({ length }, (_, at) => first + at + 1);
+const setupOf = (seed: number) =>
+  ({ seed, west: 's3d', cold: 'minio', versioning: 'Never', stepMs: 1 }) as const;
 
 async function play(stage: Stage, seed: number): Promise<void> {
   const game = new Play(stage, seed);
@@ -23,8 +26,7 @@ async function play(stage: Stage, seed: number): Promise<void> {
 it.each(seeds(count))(
   'a store with tiers, keys, backups and crashes keeps its promises, seed %i',
   async (seed) => {
-    const setup = { seed, west: 's3d', cold: 'minio', versioning: 'Never', stepMs: 1 } as const;
-    const world = new World({ ...setup, hasLock: seed % 5 === 0, keepForBackupBytes: Infinity });
+    const world = new World({ ...setupOf(seed), hasLock: seed % 5 === 0, keepForBackupBytes: Infinity });
     await using site = await Site.open(world);
     const cold = new OtherStore(world, 'minio');
     await site.point('cold', world.listen(cold));
@@ -44,6 +46,21 @@ it.each(seeds(count))(
     expect(await site.engine.tiers.list()).toMatchObject([{ versions: 0 }]);
   },
 );
+
+it.each(seeds(count / 2))('a store that changes its code keeps them too, seed %i', async (seed) => {
+  const world = new World({ ...setupOf(seed), hasLock: false, keepForBackupBytes: 0 });
+  await using site = await CodedSite.open(world);
+  const recode = () => site.recode();
+  // Recoding takes several steps, so it is drawn more often than a change of the code.
+  const chores = {
+    'change code': () => site.changeCode(),
+    recode,
+    'recode more': recode,
+    'recode again': recode,
+    'recode on': recode,
+  };
+  await play({ world, site, chores, contents: site.contents, check: () => site.check() }, seed);
+});
 
 it.each(seeds(count / 4))('a site of a pair keeps them too, seed %i', async (seed) => {
   const { world, east, west, sync } = await twoSites();

@@ -22,6 +22,10 @@ export interface Stage {
   /** Takes a backup, and returns the function that restores it. */
   readonly backUp?: () => Promise<() => Promise<void>>;
   readonly hasTier?: boolean;
+  /** The stored bytes, if they aren't the machine's. */
+  readonly contents?: { keys(): Iterable<string>; delete(name: string): boolean };
+  /** Runs after each step. */
+  readonly check?: () => Promise<void>;
 }
 
 interface Version {
@@ -77,6 +81,7 @@ export class Play {
       const { name, step } = random.pick(table);
       this.log.push(name);
       await step();
+      await this.#stage.check?.();
       await this.#look();
     }
     await this.#deleteAll();
@@ -192,8 +197,8 @@ export class Play {
 
   /** Does what the audit of a real store does after a crash or a restore. */
   #sweepOrphans(): void {
-    const { contents, state } = this.#stage.site.machine;
-    const rows = [...state.rows.keys()];
+    const { site, contents = site.machine.contents } = this.#stage;
+    const rows = [...site.machine.state.rows.keys()];
     for (const name of contents.keys()) {
       const id = name.split(' ')[1]!;
       if (!rows.some((row) => row.startsWith('objects') && row.endsWith(id) && row.length < 80))
@@ -394,7 +399,16 @@ export class Play {
       const then = currentOf(moment.versions, key);
       const last = currentOf(before.versions, key);
       const present = currentOf(now, key);
+      const hidden: readonly Version[] = (moment.versions ?? []).filter(
+        (one) => one.key === key && one.object !== undefined,
+      );
       if (!key.startsWith(prefix)) assert.deepEqual(present, last, 'other keys stay');
+      else if (
+        then === undefined &&
+        versioning === 'Enabled' &&
+        hidden.some((one) => one.versionId === last?.versionId)
+      )
+        assert.equal(present?.object, hidden[0]?.object, 'a delete marker that was removed since stays away');
       else if (then === undefined) assert.equal(present?.object, last?.object, 'what was added since stays');
       else assert.equal(present?.object, then.object, `${key} is back`);
       if (then !== undefined && key.startsWith(prefix) && versioning === undefined)
@@ -461,7 +475,7 @@ export class Play {
       await this.#engine.collectGarbage();
       await this.#engine.tiers.runNow();
     }
-    assert.deepEqual([...site.machine.contents.keys()], [], 'all space returns');
+    assert.deepEqual([...(this.#stage.contents ?? site.machine.contents).keys()], [], 'all space returns');
     for (const [table, prefix] of [
       ['objects', ''],
       ['parts', ''],
