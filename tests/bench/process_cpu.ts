@@ -17,6 +17,11 @@ export async function cpuSeconds(pids: readonly number[]): Promise<number> {
   return stats.reduce((sum, { seconds }) => sum + seconds, 0);
 }
 
+/** Returns the CPU time of this process's children that have ended, in seconds. */
+export async function cpuOfEndedChildren(): Promise<number> {
+  return (await readStat('/proc/self')).childSeconds;
+}
+
 /** Returns the running threads of the processes by their IDs. */
 export async function cpuByThread(pids: readonly number[]): Promise<Map<number, ThreadCpu>> {
   const threads = new Map<number, ThreadCpu>();
@@ -34,12 +39,13 @@ export async function cpuByThread(pids: readonly number[]): Promise<Map<number, 
   return threads;
 }
 
-async function readStat(directory: string): Promise<{ name: string; seconds: number }> {
+async function readStat(directory: string): Promise<{ name: string; seconds: number; childSeconds: number }> {
   const stat = await readFile(`${directory}/stat`, 'utf8');
   const nameEnd = stat.lastIndexOf(')');
   const fields = stat.slice(nameEnd + 2).split(' ');
   return {
     name: stat.slice(stat.indexOf('(') + 1, nameEnd),
     seconds: (Number(fields[11]) + Number(fields[12])) / ticksPerSecond,
+    childSeconds: (Number(fields[13]) + Number(fields[14])) / ticksPerSecond,
   };
 }

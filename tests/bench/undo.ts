@@ -3,12 +3,13 @@
  * undo cost. `move` needs MinIO and `make clients`. `cost` compares single requests with those of another checkout.
  */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { hash, randomBytes } from 'node:crypto';
 import { link, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
+import { parseArgs, promisify } from 'node:util';
 import * as sdk from '@aws-sdk/client-s3';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
@@ -20,7 +21,7 @@ import { modes, type Mode } from './peers/modes.ts';
 import { startS3d } from './peers/s3d.ts';
 import type { RunningStore } from './peers/store.ts';
 import { print } from './print.ts';
-import { cpuSeconds } from './process_cpu.ts';
+import { cpuOfEndedChildren, cpuSeconds } from './process_cpu.ts';
 import { spreadOf } from './spread.ts';
 
 const { values } = parseArgs({
@@ -101,19 +102,27 @@ async function copy(): Promise<void> {
 }
 
 async function move(): Promise<void> {
-  const timeOf = async (starting: Promise<RunningStore>): Promise<number> => {
+  const timeOf = async (name: string, starting: Promise<RunningStore>): Promise<number> => {
     await using store = await open(starting);
     const folder = join(store.directory, 'files');
     await mkdir(folder);
     await writeFile(join(folder, '0'), randomBytes(64 * mib));
     for (let at = 1; at < 100; at++) await link(join(folder, '0'), join(folder, `${at}`));
     await store.cli('cp', '--quiet', '--recursive', folder, `s3://${Bucket}/from/`);
-    return await secondsOf(() =>
+    await promisify(execFile)('sync');
+    const [server, client] = [await cpuSeconds(store.pids), await cpuOfEndedChildren()];
+    const seconds = await secondsOf(() =>
       store.cli('mv', '--quiet', '--recursive', `s3://${Bucket}/from/`, `s3://${Bucket}/to/`),
     );
+    const [ofServer, ofClient] = [
+      (await cpuSeconds(store.pids)) - server,
+      (await cpuOfEndedChildren()) - client,
+    ];
+    print(`${name}: ${ofServer.toFixed(1)} s of CPU time, and aws-cli ${ofClient.toFixed(1)} s`);
+    return seconds;
   };
-  const ours = await timeOf(startS3d(mode));
-  const theirs = await timeOf(minio.start(modes[mode].layout, 'https'));
+  const ours = await timeOf('s3d', startS3d(mode));
+  const theirs = await timeOf('MinIO', minio.start(modes[mode].layout, 'https'));
   const times = `${ours.toFixed(1)} s, MinIO ${theirs.toFixed(1)} s`;
   judge(
     `aws s3 mv of 100 objects of 64 MiB: ${times}; ${(theirs / ours).toFixed(1)} times as fast (target: 10)`,
