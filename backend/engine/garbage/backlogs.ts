@@ -1,6 +1,7 @@
 import type { GlobalState } from '../../state/global_state.ts';
 import { contentIdOfDeleted, deletedPrefix } from '../rows/row_keys.ts';
 import { decodeDeleted } from '../rows/deleted_row.ts';
+import { keptObject, undoEntries, undoLogs } from '../rows/undo_rows.ts';
 import { lifecycleProgress } from '../lifecycle/lifecycle_progress.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
@@ -13,7 +14,7 @@ export function shareBefore(contentId: Uint8Array): number {
 }
 
 /**
- * Counts the content that waits for garbage collection, with one read. Of more than 1000, it reads a sample: content IDs
+ * Counts the content that waits for garbage collection, or is kept for undo. Of more than 1000, it reads a sample: content IDs
  * are evenly distributed, so the last ID of the sample tells which share of all it is.
  * @param dueMs content that was deleted before this time is also counted as `due`
  */
@@ -29,9 +30,21 @@ export async function countGarbage(
   const last = page.next === undefined ? undefined : rows.at(-1);
   const share = last === undefined ? 1 : shareBefore(last.id);
   return {
-    pending: Math.round(rows.length / share),
+    pending: Math.round(rows.length / share) + (await countKept(state)),
     due: Math.round(rows.filter(({ isDue }) => isDue).length / share),
   };
+}
+
+/** Entries aren't evenly distributed, so of more than 1000 it takes the counts of the last expiry. */
+async function countKept(state: Pick<GlobalState, 'scan'>): Promise<number> {
+  const page = await state.scan({ table: 'state', prefix: undoEntries.key, limit: garbageSample });
+  const seen = page.items.filter(({ value }) => keptObject(undoEntries.decode(value)) !== undefined).length;
+  if (page.next === undefined) return seen;
+  const { items } = await state.scan({ table: 'state', prefix: undoLogs.key, limit: maxBuckets });
+  return Math.max(
+    seen,
+    items.reduce((sum, { value }) => sum + undoLogs.decode(value).versions, 0),
+  );
 }
 
 /**
