@@ -91,7 +91,10 @@ export class StoredState implements SimulatedState {
         if (!this.#dead) onOutcome(entry, outcome);
       };
       // Replicas on hard disks must have the same states as the others.
-      await this.#opened().apply(entries, report, { mayHold: this.#place.id % 2n === 0n });
+      // The model's disk has all applied entries, but a copy of the real directory would lack those that are held.
+      const { id, world } = this.#place;
+      const mayHold = id % 2n === 0n && world.settings.faults.olderCopy === 0;
+      await this.#opened().apply(entries, report, { mayHold });
       for (const entry of entries) {
         followed(this.#place).follow(entry, outcomes.get(entry.index), this.#world.outcomes);
         this.#place.world.checks.applied(this.#place.watched);
