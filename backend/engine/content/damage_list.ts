@@ -53,7 +53,9 @@ const listRow = defineRow({
   },
 });
 
-type Context = Pick<EngineContext, 'state' | 'logger' | 'settingTexts'>;
+type Context = Pick<EngineContext, 'state' | 'logger'>;
+/** Following an object into an undo window reads its bucket. */
+type FollowContext = Context & Pick<EngineContext, 'settingTexts'>;
 
 export interface DamageReport {
   readonly objects: readonly Damage[];
@@ -71,7 +73,7 @@ export async function listedDamage(context: Context): Promise<readonly Damage[]>
 }
 
 /** Returns whether the object has been replaced or deleted. */
-async function isDeleted(context: Context, damage: ReadObject): Promise<boolean> {
+async function isDeleted(context: FollowContext, damage: ReadObject): Promise<boolean> {
   const { state } = context;
   if (await state.exists('objects', deletedKey(damage.contentId))) return true;
   if (!(await state.exists('objects', damage.contentId))) return isAbsenceCertain(state);
@@ -86,7 +88,7 @@ async function isDeleted(context: Context, damage: ReadObject): Promise<boolean>
  * Returns the entry as it is true now: unchanged while its object exists, and then with the name of a copy that has the same
  * bytes. Undefined if no object has them any more.
  */
-export async function followDamage(context: Context, damage: Damage): Promise<Damage | undefined> {
+export async function followDamage(context: FollowContext, damage: Damage): Promise<Damage | undefined> {
   const { state } = context;
   if (!(await isDeleted(context, damage))) return damage;
   const { contentId, partId, isMismatch } = damage;
@@ -125,7 +127,7 @@ function isSameEntry(a: Damage, b: Damage): boolean {
 }
 
 /** Lists what a read has found. If there is no room, the list records that it has dropped something. */
-export function listDamage(context: Context, damage: Damage): Promise<void> {
+export function listDamage(context: FollowContext, damage: Damage): Promise<void> {
   return tryChangeList(context, async (list) => {
     const objects = await withDamage(context, { objects: list.objects, damage });
     if (objects === undefined) return list.hasDropped === true ? undefined : { ...list, hasDropped: true };
@@ -134,7 +136,7 @@ export function listDamage(context: Context, damage: Damage): Promise<void> {
 }
 
 /** Lists damage for a caller that remembers it if there is no room. Returns whether it is on the list. */
-export async function tryListDamage(context: Context, damage: Damage): Promise<boolean> {
+export async function tryListDamage(context: FollowContext, damage: Damage): Promise<boolean> {
   let isListed = false;
   await changeList(context, async (list) => {
     const objects = await withDamage(context, { objects: list.objects, damage });
@@ -146,7 +148,7 @@ export async function tryListDamage(context: Context, damage: Damage): Promise<b
 
 /** Returns the list with the damage: the same list if it has it, and undefined if there is no room. */
 async function withDamage(
-  context: Context,
+  context: FollowContext,
   { objects, damage }: { readonly objects: readonly Damage[]; readonly damage: Damage },
 ): Promise<readonly Damage[] | undefined> {
   const known = objects.find(({ partId }) => bytesEqual(partId, damage.partId));
