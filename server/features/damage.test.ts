@@ -1,4 +1,3 @@
-import { LRUCache } from 'lru-cache';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { listDamage, maxListedDamage } from '../../backend/engine/content/damage_list.ts';
@@ -10,8 +9,7 @@ it('warns of damage that found no room on the list after the named objects are g
   const fixture = await openFixture();
   onTestFinished(fixture.close);
   const { state } = fixture;
-  const settingTexts = new LRUCache<string, string>({ max: 1 });
-  const engine = { state, settingTexts, logger: pino({ enabled: false }) };
+  const engine = { state, logger: pino({ enabled: false }) };
   const contentId = Uint8Array.of(1);
   await state.set('objects', contentId, Uint8Array.of(0));
   for (let id = 0; id <= maxListedDamage; id++)

@@ -8,7 +8,7 @@ import type { EngineContext } from '../context.ts';
 import { decodeContent } from '../rows/content_row.ts';
 import { ownerGone, readReferences } from '../rows/reference_rows.ts';
 import { deletedKey } from '../rows/row_keys.ts';
-import { findKept } from '../undo/history.ts';
+import { findKept } from '../rows/undo_rows.ts';
 
 /** A further object is listed by the first read that fails once there is room, or by the scrubber of files. */
 export const maxListedDamage = 100;
@@ -54,8 +54,6 @@ const listRow = defineRow({
 });
 
 type Context = Pick<EngineContext, 'state' | 'logger'>;
-/** Following an object into an undo window reads its bucket. */
-type FollowContext = Context & Pick<EngineContext, 'settingTexts'>;
 
 export interface DamageReport {
   readonly objects: readonly Damage[];
@@ -73,14 +71,13 @@ export async function listedDamage(context: Context): Promise<readonly Damage[]>
 }
 
 /** Returns whether the object has been replaced or deleted. */
-async function isDeleted(context: FollowContext, damage: ReadObject): Promise<boolean> {
-  const { state } = context;
+async function isDeleted({ state }: Context, damage: ReadObject): Promise<boolean> {
   if (await state.exists('objects', deletedKey(damage.contentId))) return true;
   if (!(await state.exists('objects', damage.contentId))) return isAbsenceCertain(state);
   // Content outlives its version in an undo window, and as long as copies share it.
   return (
     (await state.exists('state', ownerGone(damage.contentId).key)) ||
-    (await findKept(context, damage)) !== undefined
+    (await findKept(state, damage)) !== undefined
   );
 }
 
@@ -88,7 +85,7 @@ async function isDeleted(context: FollowContext, damage: ReadObject): Promise<bo
  * Returns the entry as it is true now: unchanged while its object exists, and then with the name of a copy that has the same
  * bytes. Undefined if no object has them any more.
  */
-export async function followDamage(context: FollowContext, damage: Damage): Promise<Damage | undefined> {
+export async function followDamage(context: Context, damage: Damage): Promise<Damage | undefined> {
   const { state } = context;
   if (!(await isDeleted(context, damage))) return damage;
   const { contentId, partId, isMismatch } = damage;
@@ -127,7 +124,7 @@ function isSameEntry(a: Damage, b: Damage): boolean {
 }
 
 /** Lists what a read has found. If there is no room, the list records that it has dropped something. */
-export function listDamage(context: FollowContext, damage: Damage): Promise<void> {
+export function listDamage(context: Context, damage: Damage): Promise<void> {
   return tryChangeList(context, async (list) => {
     const objects = await withDamage(context, { objects: list.objects, damage });
     if (objects === undefined) return list.hasDropped === true ? undefined : { ...list, hasDropped: true };
@@ -136,7 +133,7 @@ export function listDamage(context: FollowContext, damage: Damage): Promise<void
 }
 
 /** Lists damage for a caller that remembers it if there is no room. Returns whether it is on the list. */
-export async function tryListDamage(context: FollowContext, damage: Damage): Promise<boolean> {
+export async function tryListDamage(context: Context, damage: Damage): Promise<boolean> {
   let isListed = false;
   await changeList(context, async (list) => {
     const objects = await withDamage(context, { objects: list.objects, damage });
@@ -148,7 +145,7 @@ export async function tryListDamage(context: FollowContext, damage: Damage): Pro
 
 /** Returns the list with the damage: the same list if it has it, and undefined if there is no room. */
 async function withDamage(
-  context: FollowContext,
+  context: Context,
   { objects, damage }: { readonly objects: readonly Damage[]; readonly damage: Damage },
 ): Promise<readonly Damage[] | undefined> {
   const known = objects.find(({ partId }) => bytesEqual(partId, damage.partId));

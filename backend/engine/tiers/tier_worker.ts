@@ -8,7 +8,7 @@ import { commit, send } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { deletedKey } from '../rows/row_keys.ts';
 import { readTiers, tieredVersions, tierRemovals, type TierRow } from '../rows/tier_rows.ts';
-import { findKept } from '../undo/history.ts';
+import { findKept } from '../rows/undo_rows.ts';
 import { movesAtOnce, type Mover } from './mover.ts';
 import { countUsage, leaveTier, settleUsage } from '../content/tier_ledger.ts';
 import { TierMarks } from './tier_marks.ts';
@@ -110,7 +110,7 @@ export class TierWorker extends EngineJob {
         return commit(context, async () => ({ ...(await leaveTier(context, leave)), result: true }));
       }
       const { localClass: storageClass, ...version } = decode(value);
-      const entryKey = (await findKept(context, { ...version, contentId }))?.key;
+      const entryKey = (await findKept(context.state, { ...version, contentId }))?.key;
       const request = {
         ...version,
         contentId,

@@ -7,19 +7,8 @@ import type { LoadedBucket } from '../bucket_settings.ts';
 import { canShare } from '../content/sharing.ts';
 import type { EngineContext } from '../context.ts';
 import { bucketUnchanged, findBucket } from '../read_bucket.ts';
-import type { ObjectName } from '../rows/reference_rows.ts';
-import {
-  deletedBuckets,
-  entriesOf,
-  keptObject,
-  type DeletedBucket,
-  type Ending,
-  type UndoEntry,
-  type UndoLog,
-} from '../rows/undo_rows.ts';
+import { deletedBuckets, type DeletedBucket, type Ending, type UndoLog } from '../rows/undo_rows.ts';
 import { hasWindow } from '../versions/keeping.ts';
-
-type Context = Pick<EngineContext, 'state' | 'settingTexts'>;
 
 /** One life of a bucket's name. */
 export interface History {
@@ -30,28 +19,13 @@ export interface History {
 }
 
 /** Returns the buckets that have had this name, the oldest first. */
-export async function historiesNamed(context: Context, name: string): Promise<History[]> {
+export async function historiesNamed(context: EngineContext, name: string): Promise<History[]> {
   // The present bucket is read first, so that one which is being deleted is found at least once.
   const present = await findBucket(context, name);
   const all = await Array.fromAsync(deletedBuckets(name).scan(context.state), historyOfDeleted);
   all.sort((a, b) => (a.deleted?.endedMs ?? 0) - (b.deleted?.endedMs ?? 0));
   if (present === undefined || all.some(({ bucket }) => bytesEqual(bucket.id, present.row.id))) return all;
   return [...all, { bucket: present.row, unchanged: bucketUnchanged(present) }];
-}
-
-/** Returns the entry that owns the content of a version which this object had. */
-export async function findKept(
-  context: Context,
-  { bucket: name, key, contentId }: ObjectName & { readonly contentId: Uint8Array },
-): Promise<ReadRow<UndoEntry> | undefined> {
-  for (const { bucket } of await historiesNamed(context, name)) {
-    if (bucket.undo === undefined) continue;
-    for await (const entry of entriesOf(bucket.id, key).scan(context.state)) {
-      const version = keptObject(entry.row);
-      if (version !== undefined && bytesEqual(version.contentId, contentId)) return entry;
-    }
-  }
-  return undefined;
 }
 
 function historyOfDeleted({ key, row }: ReadRow<DeletedBucket>): History {
