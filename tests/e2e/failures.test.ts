@@ -99,7 +99,7 @@ describe('a cluster of three database and five shard processes, RS(3,2)', () => 
 
   // It comes first, because only the objects of a small store are counted exactly.
   test('objects that lack a shard count as short until they are deleted, also while the node is down', async () => {
-    // What an undo window keeps is repaired like any object.
+    // Deleted objects would still count as short while an undo window keeps them, so the test turns it off.
     const window = ['admin', 'undo', 'window', 'failures', 'off', '-config', store.configFile];
     expect(await runInProcess(window)).toMatchObject({ code: 0 });
     await store.cluster.nodes.get(2)?.kill('SIGKILL');

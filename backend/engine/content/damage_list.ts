@@ -8,7 +8,7 @@ import type { EngineContext } from '../context.ts';
 import { decodeContent } from '../rows/content_row.ts';
 import { ownerGone, readReferences } from '../rows/reference_rows.ts';
 import { deletedKey } from '../rows/row_keys.ts';
-import { findKept } from '../rows/undo_rows.ts';
+import { findKept } from '../rows/find_kept.ts';
 
 /** A further object is listed by the first read that fails once there is room, or by the scrubber of files. */
 export const maxListedDamage = 100;

@@ -11,12 +11,9 @@ import {
   optional,
   text,
 } from '../../state/fields.ts';
-import type { GlobalState } from '../../state/global_state.ts';
-import { defineRow, type ReadRow, type StateRow } from '../../state/row.ts';
-import { bytesEqual } from '../../../s3db/key_bytes.ts';
+import { defineRow, type StateRow } from '../../state/row.ts';
 import { decodeBucket, encodeBucket, type BucketRow } from './bucket_row.ts';
-import type { ObjectName } from './reference_rows.ts';
-import { bucketKey, escapeZeros, keyOfOrdered } from './row_keys.ts';
+import { escapeZeros, keyOfOrdered } from './row_keys.ts';
 import { decodeVersion, encodeVersion, type VersionRow } from './version_row.ts';
 
 const bucketIdBytes = 16;
@@ -105,31 +102,6 @@ const deletedBucketRows = defineRow<DeletedBucket>({
 /** Returns the deleted buckets that had a name, the oldest first, or all of them. A bucket's ID completes the key. */
 export function deletedBuckets(name?: string): StateRow<DeletedBucket> {
   return name === undefined ? deletedBucketRows : deletedBucketRows.at(name, '\0');
-}
-
-/** Returns the IDs of the present bucket with this name, if it has a window, and of the deleted ones. */
-async function keepingBucketIds(state: GlobalState, name: string): Promise<Uint8Array[]> {
-  // The bucket is read first, so that one which is being deleted is found at least once.
-  const present = await state.get('buckets', bucketKey(name));
-  const { id, undo } = present === undefined ? {} : decodeBucket(present);
-  const ids = await Array.fromAsync(deletedBuckets(name).scan(state), ({ row }) => row.bucket.id);
-  return id === undefined || undo === undefined || ids.some((one) => bytesEqual(one, id))
-    ? ids
-    : [id, ...ids];
-}
-
-/** Returns the entry that owns the content of a version which this object had. */
-export async function findKept(
-  state: GlobalState,
-  { bucket, key, contentId }: ObjectName & { readonly contentId: Uint8Array },
-): Promise<ReadRow<UndoEntry> | undefined> {
-  for (const id of await keepingBucketIds(state, bucket)) {
-    for await (const entry of entriesOf(id, key).scan(state)) {
-      const version = keptObject(entry.row);
-      if (version !== undefined && bytesEqual(version.contentId, contentId)) return entry;
-    }
-  }
-  return undefined;
 }
 
 /** The summary of a bucket's entries. Each batch that lets entries expire requires this row to be unchanged. */

@@ -8,7 +8,7 @@ import { commit, send } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { deletedKey } from '../rows/row_keys.ts';
 import { readTiers, tieredVersions, tierRemovals, type TierRow } from '../rows/tier_rows.ts';
-import { findKept } from '../rows/undo_rows.ts';
+import { findKept } from '../rows/find_kept.ts';
 import { movesAtOnce, type Mover } from './mover.ts';
 import { countUsage, leaveTier, settleUsage } from '../content/tier_ledger.ts';
 import { TierMarks } from './tier_marks.ts';
