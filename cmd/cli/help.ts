@@ -41,11 +41,12 @@ export function helpText(commands: readonly Syntax[], words: readonly string[]):
   if (words.length === 0) return programHelp(commands);
   const below = commandsBelow(commands, words);
   const own = below.find(({ name }) => name === words.join(' '));
-  const others = below.filter((command) => command !== own).flatMap(listed);
+  const rest = below.filter((command) => command !== own);
+  const others = [...rest.filter(isUsual).flatMap(listed), ...otherWays(rest)];
   if (own !== undefined)
     return [...commandHelp(own), ...(others.length > 0 ? ['', ...others] : [])].join('\n');
   const name = `s3d ${words.join(' ')}`;
-  const list = name === 's3d admin' ? listedByTask(commands) : ['', ...others];
+  const list = name === 's3d admin' ? [...listedByTask(commands), ...otherWays(rest)] : ['', ...others];
   return [groupUsage(commands, words), ...list, '', `'${name} ... -help' explains a command.`].join('\n');
 }
 
@@ -85,8 +86,23 @@ function listedByTask(commands: readonly Syntax[]): string[] {
   return Object.entries(adminTasks).flatMap(([heading, words]) => [
     '',
     `${heading}:`,
-    ...words.flatMap((word) => commandsBelow(commands, ['admin', word])).flatMap(listed),
+    ...words
+      .flatMap((word) => commandsBelow(commands, ['admin', word]))
+      .filter(isUsual)
+      .flatMap(listed),
   ]);
+}
+
+function isUsual({ usually }: Syntax): boolean {
+  return usually === undefined;
+}
+
+/** Lists the commands whose tasks have a usual command. Their flags are left to their own help. */
+function otherWays(commands: readonly Syntax[]): string[] {
+  const lines = commands.flatMap(({ name, usually }) =>
+    usually === undefined ? [] : `  s3d ${name}`.padEnd(summaryColumn) + `usually: s3d ${usually}`,
+  );
+  return lines.length === 0 ? [] : ['', 'Other ways to do the same tasks:', ...lines];
 }
 
 function listed(command: Syntax): string[] {
@@ -109,8 +125,9 @@ function commandHelp(command: Syntax): string[] {
 }
 
 /** Returns the summary and the details of a command as a paragraph. */
-export function description({ summary, details }: Syntax): string {
-  return [sentence(summary), ...(details === undefined ? [] : [details])].join(' ');
+export function description({ summary, details, usually }: Syntax): string {
+  const usual = usually === undefined ? [] : `The usual command for this task is 's3d ${usually}'.`;
+  return [sentence(summary), usual, details ?? []].flat().join(' ');
 }
 
 export function sentence(text: string): string {

@@ -22,6 +22,8 @@ export interface Syntax {
   readonly summary: string;
   /** Further sentences for the command's own help. */
   readonly details?: string;
+  /** The name of the usual command for this task, if that is another one. Lists then show this one apart. */
+  readonly usually?: string;
   readonly flags?: Flags;
   /** Flags that it shares with many others, such as those that find the store. Usage lines leave them out. */
   readonly shared?: Flags;

@@ -86,9 +86,10 @@ export const databaseCommands: readonly Command[] = [
   {
     ...direct,
     name: 'admin db restore',
+    usually: 'recover',
     args: '[FILE|TARGET]',
     summary: 'load a backup or an archive into an empty database that nothing uses yet',
-    details: sources,
+    details: `This one is needed for PostgreSQL. It doesn't check whether the objects' content is still there. ${sources}`,
     flags: {
       ...pointInTime,
       again: { help: 'restore from an archive although that was done before' },
@@ -100,6 +101,7 @@ export const databaseCommands: readonly Command[] = [
   {
     ...direct,
     name: 'admin db archive',
+    usually: 'admin db backup',
     args: '[TARGET]',
     summary: 'copy the committed log to an archive until stopped',
     details: 'TARGET is a directory or https://HOST/BUCKET/PREFIX; its default is [archive] target.',
@@ -139,6 +141,7 @@ export const databaseCommands: readonly Command[] = [
   {
     ...direct,
     name: 'admin db recover',
+    usually: 'recover',
     summary: 'make a new cluster from a survivor after a majority is lost for good',
     details:
       'The survivors must be down. Of those whose directories are on this host, the most advanced is taken.',

@@ -46,12 +46,14 @@ export const maintenanceCommands: readonly Command[] = [
   {
     shared: accessFlags,
     name: 'admin scrub pause',
+    usually: 'admin jobs pause',
     summary: 'pause scrubbing on all nodes, also across restarts',
     load: () => import('./scrub.ts').then(({ scrub }) => scrub),
   },
   {
     shared: accessFlags,
     name: 'admin scrub resume',
+    usually: 'admin jobs resume',
     summary: 'end a pause, without starting a scrub that is not due',
     load: () => import('./scrub.ts').then(({ scrub }) => scrub),
   },
@@ -72,6 +74,7 @@ export const maintenanceCommands: readonly Command[] = [
   {
     shared: accessFlags,
     name: 'admin rebalance start',
+    usually: 'admin jobs resume',
     summary: 'let rebalancing go on after a stop',
     details: 'Unless it was stopped, it starts by itself whenever the nodes change.',
     flags: { wait },
@@ -80,6 +83,7 @@ export const maintenanceCommands: readonly Command[] = [
   {
     shared: accessFlags,
     name: 'admin rebalance stop',
+    usually: 'admin jobs pause',
     summary: 'stop moving objects; repair goes on, drains and removals wait',
     load: () => import('./rebalance.ts').then(({ rebalance }) => rebalance),
   },

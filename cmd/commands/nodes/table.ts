@@ -16,6 +16,7 @@ export const nodeCommands: readonly Command[] = [
   {
     ...olderAdminCommand,
     name: 'admin node add',
+    usually: 'disk add',
     args: 'N',
     summary: 'take in a shard node; one that is started with the config joins by itself',
     flags: {
