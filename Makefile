@@ -31,8 +31,9 @@ help:
 	@awk '/^##@ / { print (n++ ? "\n" : "") substr($$0, 5) } \
 	  /^[a-z0-9-]+:.*## / { name = $$1; sub(/:/, "", name); sub(/.*## /, ""); printf "  %-18s%s\n", name, $$0 }' Makefile
 
+# An older Node.js would warn about the engine of each package, although none of them runs on it.
 $(INSTALLED): package.json package-lock.json
-	npm ci --no-audit --no-fund
+	npm ci --no-audit --no-fund --loglevel=error
 	@touch $(INSTALLED)
 
 WASM := $(addprefix backend/content/checksums/,crc64nvme.wasm crc64nvme_simd.wasm md5_simd.wasm) $(addprefix backend/distributed/erasure/,kernel.wasm kernel_shared.wasm) backend/minio_disks/minio_hashes_simd.wasm
