@@ -161,7 +161,7 @@ function closingAll(engine: Engine, close: () => Promise<boolean>): Engine {
 
 async function openDefaultLogger(): Promise<Logger> {
   const { openLogger } = await import('./process/logger.ts');
-  return openLogger('warn');
+  return openLogger({ logLevel: 'warn', terminalLog: 'json' });
 }
 
 /**

@@ -46,6 +46,7 @@ import { openLogger } from './process/logger.ts';
 import { keepMemoryBudget } from './process/memory_pressure.ts';
 import { Reloads } from './process/reloads.ts';
 import { exitWithin, Shutdown } from './process/shutdown.ts';
+import type { Started } from './process/started.ts';
 import { Threads } from './process/threads/threads.ts';
 import { openTracer } from './process/tracing/open_tracer.ts';
 
@@ -54,11 +55,9 @@ const closeMs = 30_000;
 /** Maximum time that the process may continue to run after all parts were closed. */
 const exitMs = 3000;
 
-/** A process whose roles have started. `lines` names its addresses. */
-interface Ready extends Pick<ProcessContext, 'config' | 'roles'> {
+/** A process whose roles have started. */
+interface Ready extends Started, Pick<ProcessContext, 'config' | 'roles'> {
   readonly disks: OwnDisks;
-  readonly url: string;
-  readonly lines: readonly string[];
 }
 
 export interface ProcessOptions extends Pick<ProcessContext, 'suggestions'> {
@@ -90,7 +89,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
   const memory = memoryPlan(config, { roles, threads: plan, machine });
   bufferPool.useSharedMemory(memory.poolBytes);
   const log = new LogHistory();
-  const logger = openLogger(flags.logLevel, {
+  const logger = openLogger(flags, {
     isShared: plan.gateways > 1,
     history: log,
     configFile: config.file,
@@ -278,7 +277,7 @@ function dataDirectories(config: Config, { directories, failed }: OwnDisks): str
 async function start(
   context: ProcessContext,
   parts: { readonly disks: OwnDisks; readonly metrics: Meters['registry']; readonly configText: string },
-): Promise<{ url: string; lines: readonly string[]; store?: RunningStore }> {
+): Promise<Started & { readonly store?: RunningStore }> {
   const { roles, config } = context;
   const { metrics: registry } = parts;
   if (roles.gateway && config.backend === 'filesystem') {

@@ -6,11 +6,12 @@ import { isExampleKey } from '../../auth/example_keys.ts';
 import { configFlag, s3dCommandAnywhere } from '../../server/config/command_line.ts';
 import type { ProcessContext } from '../../server/process/context.ts';
 import { clientEnvironment } from './setup/env.ts';
-import { startLines } from './start_lines.ts';
+import { diskWarnings, startLines } from './start_lines.ts';
 import type { Flags } from '../../server/config/flags.ts';
 import { isLoopback } from '../../server/config/roles.ts';
 import { convertedFilePath, grownFilePath, orderFilePath } from '../../server/config/converted.ts';
 import { openLogger } from '../../server/process/logger.ts';
+import { isReadByPerson } from '../../server/process/terminal_log.ts';
 
 /** Options for a command that generates the config, such as `s3d server`. */
 interface ServeOptions extends Omit<ProcessOptions, 'onReady'> {
@@ -32,7 +33,7 @@ export function serveConfig(flags: Flags, print: (line: string) => void): Promis
       ];
       if (flags.dbOnly || !files.some(existsSync)) return config;
       await import('../../provision/grow/configured_store.ts').then(({ convertIfOrdered }) =>
-        convertIfOrdered(config, { load, logger: openLogger(flags.logLevel), say: print }),
+        convertIfOrdered(config, { load, logger: openLogger(flags), say: print }),
       );
       return load();
     },
@@ -53,9 +54,16 @@ export function serve(
   return runProcess(flags, {
     ...options,
     onStopping: () => manager.stopping(),
-    onReady: async ({ config, roles, disks, url, lines }) => {
-      [...startLines({ config, roles }, disks), ...lines].forEach(print);
-      if (roles.gateway) (await firstSteps({ ...options, config, roles, flags }, url)).forEach(print);
+    onReady: async ({ config, roles, disks, ...started }) => {
+      const brief = isReadByPerson(flags.terminalLog) ? await started.brief?.() : undefined;
+      const { url, lines } = brief ?? started;
+      const ofDisks =
+        brief === undefined ? startLines({ config, roles }, disks) : diskWarnings(config, disks);
+      [...ofDisks, ...lines].forEach(print);
+      if (roles.gateway)
+        (await firstSteps({ ...options, config, roles, flags, isBrief: brief !== undefined }, url)).forEach(
+          print,
+        );
       manager.ready(url);
       print(`s3d ready ${url}`);
     },
@@ -68,7 +76,13 @@ export function serve(
  * of a service, so a command reads it from the config.
  */
 async function firstSteps(
-  { config, roles, flags, isConfigFound }: Pick<ProcessContext, 'config' | 'roles' | 'flags'> & ServeOptions,
+  {
+    config,
+    roles,
+    flags,
+    isConfigFound,
+    isBrief,
+  }: Pick<ProcessContext, 'config' | 'roles' | 'flags'> & ServeOptions & { readonly isBrief: boolean },
   url: string,
 ): Promise<string[]> {
   const [auth] = config.auth;
@@ -80,14 +94,14 @@ async function firstSteps(
   const lines = isPublic
     ? await clientEnvironment(config, url)
     : [`eval "$(${s3dCommandAnywhere('env', ...named)})"`];
-  return [
-    'try it:',
-    ...lines.map((line) => `  ${line}`),
-    '  aws s3 mb s3://first',
-    '  echo hello | aws s3 cp - s3://first/hello.txt',
-    '  aws s3 ls s3://first',
-    '  aws s3 cp s3://first/hello.txt -',
+  const commands = [
+    'aws s3 mb s3://first',
+    'echo hello | aws s3 cp - s3://first/hello.txt',
+    'aws s3 ls s3://first',
+    'aws s3 cp s3://first/hello.txt -',
   ];
+  const shown = isBrief ? [commands.slice(0, 2).join(' && ')] : commands;
+  return ['try it:', ...[...lines, ...shown].map((line) => `  ${line}`)];
 }
 
 /** Returns the flags that replace an address or path of the config. */

@@ -45,7 +45,7 @@ export async function copyMetadata(
   onCopied: (backup: BackupEnd) => void,
 ): Promise<void> {
   await requireCopyable(from, to);
-  const shutdown = new Shutdown(openLogger('warn'));
+  const shutdown = new Shutdown(openLogger({ logLevel: 'warn', terminalLog: 'text' }));
   const directory = await mkdtemp(join(tmpdir(), 's3d-copy-'));
   const file = join(directory, 'metadata');
   try {
@@ -121,7 +121,7 @@ async function openEngine(
 
 /** Runs the database of a config without `[[db]]`, which `s3d -db` can't start. */
 async function startEmbedded(config: Config, shutdown: Shutdown): Promise<void> {
-  const logger = openLogger('warn');
+  const logger = openLogger({ logLevel: 'warn', terminalLog: 'text' });
   const context = {
     flags,
     config,

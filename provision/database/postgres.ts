@@ -27,7 +27,7 @@ export async function postgresAdmin(config: Config): Promise<EngineAdmin> {
   const options = {
     ...postgresLogin(config),
     clusterId,
-    logger: openLogger('warn'),
+    logger: openLogger({ logLevel: 'warn', terminalLog: 'text' }),
     mayCreate: false,
     onlyReadsTimelines: true,
   };

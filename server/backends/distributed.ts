@@ -61,6 +61,7 @@ import { startTolerance } from '../status/tolerance_line.ts';
 import { withWriteObstacle } from '../status/write_readiness.ts';
 import type { RunningStore } from './running_store.ts';
 import { OldStateWatch } from '../cluster/old_state/watch.ts';
+import type { Started } from '../process/started.ts';
 import { StateGate } from '../process/state_gate.ts';
 import { StoredDialect } from '../process/stored_dialect.ts';
 import { clusterDiskIds } from '../shard_host/disk_ids.ts';
@@ -255,7 +256,7 @@ function epochTimes(config: Config): { rollMs: number; leaseMs: number; lingerMs
 export async function startDistributed(
   context: ProcessContext,
   process: ProcessParts & { readonly databases: InService<OwnReplica>; readonly configText: string },
-): Promise<{ readonly url: string; readonly lines: readonly string[]; readonly store: RunningStore }> {
+): Promise<Started & { readonly store: RunningStore }> {
   const { config, shutdown, logger, clock, identity } = context;
   const { disks, metrics: registry } = process;
   const parts = await openDistributed(context, process);
@@ -387,7 +388,7 @@ export async function startDistributed(
     vacate: async (id, options) => mover?.vacate(id, options),
   });
   suggesters.push(line.suggestions, async () => absentHosts(config, members.current));
-  const { url, lines } = await startGateway(context, {
+  const started = await startGateway(context, {
     ...parts,
     view: {
       ...view,
@@ -413,5 +414,9 @@ export async function startDistributed(
   const tolerance = await startTolerance(sources, await view.failedDisks());
   const isOneHost = (): boolean =>
     nodes.members.every(({ host }) => context.roles.nodes.some((node) => node.host === host));
-  return { url, lines: [...lines, tolerance], store: { state, database, isOneHost } };
+  const caveat =
+    context.roles.nodes.length > 1
+      ? "; nodes on one disk fail together, and 's3d admin health' counts disks"
+      : '';
+  return { ...started, lines: [...started.lines, tolerance + caveat], store: { state, database, isOneHost } };
 }

@@ -23,6 +23,7 @@ import { metadataMemory } from '../config/metadata.ts';
 import { readGcDelayMs } from '../config/stored_values.ts';
 import { pendingGrowth } from '../disks/host_notes.ts';
 import type { ProcessContext } from '../process/context.ts';
+import type { Started } from '../process/started.ts';
 import type { FilesystemAccess } from '../process/threads/offers.ts';
 import type { AuditControl } from '../../admin/cluster/cluster_control.ts';
 import { nothingToRepair, type ClusterView } from '../../admin/cluster/cluster_view.ts';
@@ -44,10 +45,7 @@ import { StoredDialect } from '../process/stored_dialect.ts';
 const holder = 'gateway';
 
 /** Opens the filesystem backend and starts the gateway. */
-export async function startFilesystem(
-  context: ProcessContext,
-  registry: Registry,
-): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
+export async function startFilesystem(context: ProcessContext, registry: Registry): Promise<Started> {
   const { config, shutdown, identity } = context;
   await requireDirectories(config);
   const jobs = new JobBoard(context);

@@ -33,6 +33,7 @@ export interface Flags {
   readonly tlsKey: string | undefined;
   readonly tlsCa: string | undefined;
   readonly logLevel: LogLevel;
+  readonly terminalLog: TerminalLog;
   /** Dialect for a new store. It has no flag, which would seem to change an existing one. */
   readonly dialect?: DialectName | undefined;
   /** Environment variables that have an effect under their old names, without `S3D_`. */
@@ -43,6 +44,9 @@ export interface Flags {
 export const defaultConfigFile = 'config/server.toml';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
+
+/** What a terminal gets of the log: text without routine messages, all of it as text, or what a pipe gets. */
+export type TerminalLog = 'brief' | 'text' | 'json';
 
 /**
  * Flags, their environment variables without `S3D_`, and their descriptions for `s3d help`. They share one table so that
@@ -135,6 +139,7 @@ export function parseFlags(
     tlsKey: read('tls-key')?.value,
     tlsCa: read('tls-ca')?.value,
     logLevel: oneOf(read('log-level'), ['debug', 'info', 'warn', 'error']) ?? 'info',
+    terminalLog: read('log-level') === undefined ? 'brief' : 'text',
     dialect: oneOf(readEnvironment(env, 'DIALECT'), dialectNames),
     oldVariables: flagTable.filter((row) => read(row.flag)?.name === row.env).map((row) => row.env),
   };

@@ -31,11 +31,13 @@ import type { ProcessContext } from '../process/context.ts';
 import { knownKeyNotes, toCredential } from '../process/credentials.ts';
 import { clientTrust } from '../certificates/client_trust.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
+import type { Started } from '../process/started.ts';
 import type { StateGate } from '../process/state_gate.ts';
 import { StopNotice } from '../process/stop_notice.ts';
 import type { GatewayHost } from '../process/threads/gateway_threads.ts';
 import { readVersion } from '../version.ts';
 import type { JobBoard } from '../process/job_board.ts';
+import { healthLine, linkLine, linkTo } from './brief_lines.ts';
 import { metricsReaders } from './metrics_token.ts';
 import { providerChecks, ruleWarnings } from './provider_checks.ts';
 import { warnOfUnreadableFiles } from './providers.ts';
@@ -51,10 +53,7 @@ import type { S3Server, TlsIdentity } from '../../s3/server.ts';
 /** Maximum number of rows to read when the usage of all buckets is requested. The rest is left out. */
 const maxUsageRows = 100_000;
 
-/**
- * Starts the S3 listener and the admin listener for a backend.
- * @returns the S3 URL, and a line for each listener
- */
+/** Starts the S3 listener and the admin listener for a backend. */
 export async function startGateway(
   context: ProcessContext,
   served: Omit<OpenBackend, 'usages' | 'identities' | 'clientTrust'> & {
@@ -71,7 +70,7 @@ export async function startGateway(
     readonly storedSettings: StoredSettings;
     readonly shareStorage: GatewayHost['shareStorage'];
   },
-): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
+): Promise<Started> {
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
   const { backend, engine, state, registry, control, join, jobs, storedDialect, gate } = served;
   const notice = new StopNotice();
@@ -351,8 +350,23 @@ export async function startGateway(
 
   const scheme = config.tls ? 'https' : 'http';
   const url = `${scheme}://${formatAddress({ host: config.host, port: server.port })}`;
+  const s3At = { isSecure: config.tls, host: config.host, port: server.port };
   return {
     url,
+    brief: async () => ({
+      url: linkTo(s3At),
+      lines: [
+        ...prepared.map(visibleText),
+        linkLine('S3', s3At),
+        linkLine('console', {
+          isSecure: isAdminSecure,
+          host: adminAt.host,
+          port: admin.port,
+          path: '/console/',
+        }),
+        visibleText(await healthLine(view)),
+      ],
+    }),
     lines: [
       `S3 ${url} (region ${config.region}${config.any_region ? ', or any other' : ''})`,
       `admin ${adminUrl}`,

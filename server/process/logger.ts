@@ -3,9 +3,10 @@ import { rememberLast } from '../../base/remember_last.ts';
 import { isMainThread, threadId } from 'node:worker_threads';
 import { pino } from 'pino';
 import { completeRecover, recoveryDisksOf } from '../config/command_line.ts';
-import type { LogLevel } from '../config/flags.ts';
+import type { Flags } from '../config/flags.ts';
 import type { LogHistory } from './diagnostics/log_history.ts';
 import { LogWriter } from './log_writer.ts';
+import { isReadByPerson, terminalLine } from './terminal_log.ts';
 
 /** In threads beside the main one, `process.stderr` has no descriptor. */
 const stderrDescriptor = 2;
@@ -21,17 +22,18 @@ const secretFields = [
 const timeField = rememberLast((ms: number) => `,"time":"${new Date(ms).toISOString()}"`);
 
 /**
- * Opens a logger that writes JSON lines to stderr. Stdout is for output that users or scripts wait for, such as `s3d
- * ready ...`.
+ * Opens a logger that writes to stderr: JSON lines, or text on a terminal. Stdout is for output that users or scripts wait
+ * for, such as `s3d ready ...`.
  * @param options.isShared whether several threads of the process write logs
  * @param options.history also gets every line, for `s3d admin logs`
  * @param options.configFile lets the advice to recover name the disks of an `s3d server`
  */
 export function openLogger(
-  level: LogLevel,
+  { logLevel: level, terminalLog }: Pick<Flags, 'logLevel' | 'terminalLog'>,
   options: { readonly isShared?: boolean; readonly history?: LogHistory; readonly configFile?: string } = {},
 ): Logger & { flush(): void } {
   const writer = new LogWriter(stderrDescriptor, options);
+  const isText = isReadByPerson(terminalLog);
   const disks = options.configFile === undefined ? undefined : recoveryDisksOf(options.configFile);
   const logger = pino(
     {
@@ -48,7 +50,8 @@ export function openLogger(
     },
     {
       write: (line) => {
-        writer.write(line);
+        const shown = isText ? terminalLine(line, terminalLog) : line;
+        if (shown !== undefined) writer.write(shown);
         options.history?.add(line);
       },
     },

@@ -1,17 +1,6 @@
+import { word } from '../../../base/text/fields_text.ts';
 import type { RequestRecord } from '../../../s3/watch/request_record.ts';
-
-/** Quotes a name if a space, a quote or a line feed in it could make it look like several fields or lines. */
-export function word(text: string): string {
-  return /^[^\s"]+$/.test(text) ? text : JSON.stringify(text);
-}
 
 export function resourceOf({ bucket, key }: RequestRecord): string {
   return word(key === '' ? `/${bucket}` : `/${bucket}/${key}`);
-}
-
-/** Writes fields as `name=value`, without those that are undefined. */
-export function fieldsText(fields: Readonly<Record<string, unknown>>): string[] {
-  return Object.entries(fields).flatMap(([name, value]) =>
-    value === undefined ? [] : `${name}=${typeof value === 'string' ? word(value) : JSON.stringify(value)}`,
-  );
 }

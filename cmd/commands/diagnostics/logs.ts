@@ -1,9 +1,9 @@
 import type { Answer } from '../../../admin/api.ts';
 import type { LogEntry } from '../../../admin/diagnostics/terms.ts';
+import { fieldsText } from '../../../base/text/fields_text.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import { wholeNumber } from './arguments.ts';
-import { fieldsText } from './format.ts';
 import { askEach, Gateway, reportFailures } from './gateway.ts';
 import { watchStreams } from './streams.ts';
 

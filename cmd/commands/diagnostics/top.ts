@@ -5,11 +5,12 @@ import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { percentileMs } from '../../../base/latency_histogram.ts';
 import { visibleText } from '../../../base/text/visible_text.ts';
 import type { RequestRecord } from '../../../s3/watch/request_record.ts';
+import { word } from '../../../base/text/fields_text.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import { milliseconds, requestFilter, wholeNumber } from './arguments.ts';
-import { resourceOf, word } from './format.ts';
+import { resourceOf } from './format.ts';
 import { askEach, Gateway, reportFailures, type Answers } from './gateway.ts';
 
 /** One measurement of all gateways, as `-json` prints it. */

@@ -1,9 +1,10 @@
 import { readableMs } from '../../../base/text/durations.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import type { RequestRecord } from '../../../s3/watch/request_record.ts';
+import { fieldsText } from '../../../base/text/fields_text.ts';
 import type { Call } from '../../cli/call.ts';
 import { dayMs, milliseconds, requestFilter, wholeNumber } from './arguments.ts';
-import { fieldsText, resourceOf } from './format.ts';
+import { resourceOf } from './format.ts';
 import { Gateway } from './gateway.ts';
 import { watchStreams } from './streams.ts';
 

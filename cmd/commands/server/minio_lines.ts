@@ -1,6 +1,6 @@
-import { formatAddress } from '../../../base/http/address.ts';
 import type { PreparedStore } from '../../../provision/volumes/prepared_store.ts';
 import { adminAddress, adminUsesTls } from '../../../server/config/roles.ts';
+import { linkTo } from '../../../server/gateway/brief_lines.ts';
 import type { ProcessContext } from '../../../server/process/context.ts';
 
 /**
@@ -12,11 +12,11 @@ export function announceAsMinio(
   { disks, isFounding }: PreparedStore,
 ): string[] {
   const online = disks.filter(({ state }) => isFounding || state === 'used').length;
-  const consoleUrl = `${adminUsesTls(config) ? 'https' : 'http'}://${formatAddress(adminAddress(config))}`;
+  const consoleUrl = linkTo({ ...adminAddress(config), isSecure: adminUsesTls(config) });
   const lines = [
     's3d, in place of MinIO Object Storage Server',
     `Status:         ${online} Online, ${disks.length - online} Offline. These are this host's disks.`,
-    `API: ${config.tls ? 'https' : 'http'}://${formatAddress(config)}`,
+    `API: ${linkTo({ host: config.host, port: config.port, isSecure: config.tls })}`,
     `WebUI: ${consoleUrl}`,
     `Console: ${consoleUrl}`,
   ];

@@ -13,7 +13,7 @@ import { stateFiles } from '../../../provision/volumes/state_files.ts';
 import { pathsIn, unservedFiles } from '../../../provision/volumes/unserved_files.ts';
 import { volumesText } from '../../../provision/volumes/volumes.ts';
 import { completeRecover, shellQuote } from '../../../server/config/command_line.ts';
-import { parseFlags } from '../../../server/config/flags.ts';
+import { parseFlags, type Flags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { knownPasswordWarning } from '../../../server/process/credentials.ts';
@@ -74,7 +74,7 @@ function withStored(call: Call, { settings, store }: Start): ServerSettings {
 }
 
 async function run(
-  { env }: Call,
+  { env, output }: Call,
   { settings, store, manager }: Start & { readonly manager: ServiceManager },
 ): Promise<number> {
   const folder = RunFolder.create(env, store);
@@ -86,16 +86,17 @@ async function run(
   };
   folder.write({ ...(await stateFiles(store.disks)), ...files });
   const configFile = join(folder.path, runNames.config);
-  const flags = parseFlags([`--config=${configFile}`, ...store.flags], {
+  const parsed = parseFlags([`--config=${configFile}`, ...store.flags], {
     S3D_LOG_LEVEL: settings.logLevel,
     S3D_DIALECT: settings.dialect,
   });
+  const flags: Flags = output.isJson ? { ...parsed, terminalLog: 'json' } : parsed;
   const blame = (error: unknown): never => {
     throw blamingExtraFile(error, settings, configFile);
   };
   // A mistake in the settings shows here, before the disks are changed.
   const config = await loadConfig(configFile, flags).then(withLastingPaths).catch(blame);
-  for (const problem of await writeDisks(store, { config, say, logger: openLogger(flags.logLevel) }))
+  for (const problem of await writeDisks(store, { config, say, logger: openLogger(flags) }))
     say(`warning: ${problem}`);
   await confineTempFolder(store);
   await renewCertificates(config, Date.now());

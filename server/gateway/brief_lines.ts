@@ -1,0 +1,39 @@
+import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
+import { examine } from '../../admin/cluster/examination.ts';
+import { formatAddress, loopbackOf, type HostPort } from '../../base/http/address.ts';
+import { sleep } from '../../base/time/clock.ts';
+
+/** A new store compares its disks with the metadata first, and doesn't know until then what may fail. */
+const patience = { ms: 3000, pauseMs: 250 };
+
+/** A listener, by the host that it is bound to. */
+interface Listener extends HostPort {
+  readonly isSecure: boolean;
+}
+
+/** Returns a URL that works on this machine, also for a listener on all addresses. */
+export function linkTo({ isSecure, host, port }: Listener): string {
+  return `${isSecure ? 'https' : 'http'}://${formatAddress({ host: loopbackOf(host), port })}`;
+}
+
+/** Returns a line with a link, which also says if other machines can connect. */
+export function linkLine(
+  name: string,
+  { path = '', ...listener }: Listener & { readonly path?: string },
+): string {
+  const reach =
+    loopbackOf(listener.host) === listener.host ? '' : '  (and on all other addresses of this machine)';
+  return `${name.padEnd(8)} ${linkTo(listener)}${path}${reach}`;
+}
+
+/** Returns the sentence with which `s3d admin health` begins, and points there if it has more to say. */
+export async function healthLine(view: ClusterView): Promise<string> {
+  const endMs = performance.now() + patience.ms;
+  for (;;) {
+    const { verdict, summary = '' } = (await examine(view)).health;
+    if (verdict === 'good') return summary;
+    if (verdict === 'bad' || performance.now() >= endMs)
+      return `${summary} 's3d admin health' says what needs attention.`;
+    await sleep(patience.pauseMs);
+  }
+}
