@@ -22,6 +22,12 @@ test('each release has a section in the changelog, and each earlier one a commit
   expect(releases.slice(1).filter(({ commit }) => commit === undefined)).toEqual([]);
 });
 
+test('each release has a date, and none is earlier than that of the release before', () => {
+  const dates = read('CHANGELOG.md').match(/(?<=^\| \[.* \| )\d{4}-\d\d-\d\d(?= \|)/gm) ?? [];
+  expect(dates).toHaveLength(releases.length);
+  expect(dates).toEqual(dates.toSorted().reverse());
+});
+
 test('an earlier version is found by its number, and is the release before by default', () => {
   expect(['0.1.0', '0.2.0', 'HEAD~3'].map(revisionOf)).toEqual(['7758596', 'ef0a47d', 'HEAD~3']);
   expect(revisionOf('')).toBe(releases[1]?.commit);
