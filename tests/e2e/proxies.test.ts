@@ -1,4 +1,4 @@
-/** Runs the recipes of docs/deploy/network.md. Only their ports and directories are replaced. */
+/** Runs the recipes of docs/deploy/network.md and docs/reference/network.md. Only their ports and directories are replaced. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -14,17 +14,18 @@ import { ServerProcess } from '../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { installConda, installDebian } from './programs.ts';
 
-const page = await readFile(new URL('../../docs/deploy/network.md', import.meta.url), 'utf8');
+const read = (path: string) => readFile(new URL(`../../${path}`, import.meta.url), 'utf8');
+const page = (await read('docs/deploy/network.md')) + (await read('docs/reference/network.md'));
 const domain = 's3.example.com';
 /** Addresses of two clients. The proxy has 127.0.0.1. */
 const [office, stranger] = ['127.0.0.5', '127.0.0.6'];
 const credential = { ...testKeys, accountId: '', displayName: '', admin: true, policy: [] };
 const patience = { timeout: 60_000 };
 
-/** Returns the code block of the page that begins with this comment. */
+/** Returns the code block of the manual that begins with this comment. */
 function block(comment: string): string {
   const start = page.indexOf(`\n# ${comment}\n`);
-  if (start < 0) throw new Error(`docs/deploy/network.md has no block '${comment}'`);
+  if (start < 0) throw new Error(`the manual has no block '${comment}'`);
   return page.slice(start + 1, page.indexOf('\n```', start) + 1);
 }
 
