@@ -91,9 +91,9 @@ export class Patroni implements PostgresEngine {
 }
 
 async function settingsOfManual(): Promise<string> {
-  const manual = await readFile(new URL('../../../docs/deploy/postgres.md', import.meta.url), 'utf8');
+  const manual = await readFile(new URL('../../../docs/reference/postgres.md', import.meta.url), 'utf8');
   const block = findBlocks(manual).find(({ text }) => text.startsWith('scope:'));
-  if (block === undefined) throw new Error('docs/deploy/postgres.md has no settings for Patroni');
+  if (block === undefined) throw new Error('docs/reference/postgres.md has no settings for Patroni');
   return block.text;
 }
 
