@@ -1,4 +1,4 @@
-# Alerts for s3d; docs/operate/monitor.md lists them. Each store is one job, whose name begins with "s3d".
+# Alerts for s3d; docs/reference/alerts.md lists them. Each store is one job, whose name begins with "s3d".
 # Test changes with: promtool test rules alerts.test.yml
 # An unknown value is absent. Rules that wait an hour or more then take the last one, so that a gap doesn't restart their time.
 groups:

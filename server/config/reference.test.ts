@@ -26,7 +26,7 @@ Windows PowerShell writes it. Byte-order marks are ignored. A value in any other
 
 /** Introduction to each table's keys in the reference. */
 const tableNotes: Readonly<Record<string, string>> = {
-  '': '[Addresses](../deploy/network.md#addresses) explains `host` and `bind`, and [Threads](../deploy/cluster.md#threads) explains `gateways`. [The memory budget](../deploy/sizing.md#the-memory-budget) explains `memory`. With `signature_v2 = "presigned"`, the older signature works in forms and in presigned URLs of objects; `all` accepts it in headers too.',
+  '': '[Addresses](../deploy/network.md#addresses) explains `host` and `bind`, and [Threads](resources.md#threads) explains `gateways`. [The memory budget](../deploy/sizing.md#the-memory-budget) explains `memory`. With `signature_v2 = "presigned"`, the older signature works in forms and in presigned URLs of objects; `all` accepts it in headers too.',
   tls: "[Certificates for clients](../deploy/network.md#certificates-for-clients), which are reloaded when they change. Instead of this table, the top level can have `tls = true` (the default: s3d's own certificate) or `tls = false` (plain HTTP for S3, behind a proxy or on loopback). The admin listener is then plain only on a loopback `host`, because administrators send it their secrets.",
   'tls.certificates': 'Further certificates. A client gets the one for the name that it asks for.',
   proxy: '[Proxies](../deploy/network.md#proxies) that may name their clients.',

@@ -105,7 +105,7 @@ test('the CA and all keys can be replaced while the cluster runs', async () => {
     loadIdentity(files, { nowMs: Date.now(), names: [`node-1.${clusterId}.s3d`] });
   const before = await load();
 
-  // Each step is one of docs/deploy/security.md, "Replacing all keys".
+  // Each step is one of docs/reference/network.md, "Replacing all keys".
   await mkdir(join(directory, 'old'));
   for (const name of await readdir(directory))
     if (name !== 'old') await rename(join(directory, name), join(directory, 'old', name));
