@@ -15,6 +15,7 @@ export const pages = [
   'docs/use/terraform.md',
   'docs/operate/disks.md',
   'docs/operate/backup.md',
+  'docs/reference/iam.md',
 ] as const;
 export type Page = (typeof pages)[number];
 

@@ -86,8 +86,8 @@ const keycloak: Recipe = {
 
 const minioGo: Recipe = {
   name: 'sign-in-minio-go',
-  page,
-  headings: ['minio-go'],
+  page: 'docs/reference/iam.md',
+  headings: ['Signing in with minio-go'],
   needs: { go: 'minio_sts' },
   version: `grep -o 'minio-go/v7 v[^ ]*' go.mod`,
   async run(terminal) {

@@ -2,11 +2,9 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import type { Recipe } from './recipe.ts';
 
-const page = 'docs/use/temporary.md';
-
 const awsCli: Recipe = {
   name: 'sts-aws-cli',
-  page,
+  page: 'docs/use/temporary.md',
   headings: ['Roles', 'Fewer rights for an hour'],
   needs: {},
   version: 'aws --version',
@@ -22,7 +20,7 @@ const awsCli: Recipe = {
 
 const boto3: Recipe = {
   name: 'sts-boto3',
-  page,
+  page: 'docs/reference/iam.md',
   headings: ['boto3'],
   needs: {},
   version: `python3 -c 'import boto3; print(boto3.__version__)'`,
@@ -33,7 +31,7 @@ const boto3: Recipe = {
 
 const minioGo: Recipe = {
   name: 'sts-minio-go',
-  page,
+  page: 'docs/reference/iam.md',
   headings: ['minio-go'],
   needs: { go: 'minio_sts' },
   version: `grep -o 'minio-go/v7 v[^ ]*' go.mod`,

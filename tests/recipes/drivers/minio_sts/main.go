@@ -1,4 +1,4 @@
-// This module pins minio-go for the program in docs/use/temporary.md. Building it fills Go's caches, so that the
+// This module pins minio-go for the programs in docs/reference/iam.md. Building it fills Go's caches, so that the
 // recipe needs no network.
 package main
 
