@@ -9,7 +9,7 @@ url = "http://127.0.0.1:8080/events"`;
 
 export const ansible: Recipe = {
   name: 'ansible',
-  page: 'docs/use/clients.md',
+  page: 'docs/reference/applications.md',
   headings: ['Ansible'],
   needs: { pypi: ['ansible==12.3.0', 'boto3'] },
   version: 'ansible-community --version',

@@ -4,7 +4,7 @@ import { postgresPrograms } from '../harness/postgres_server.ts';
 import { pythonVersion } from './clients.ts';
 import type { Recipe } from './recipe.ts';
 
-const page = 'docs/use/clients.md';
+const page = 'docs/reference/applications.md';
 
 export const pgBackRest: Recipe = {
   name: 'pgbackrest',
@@ -63,7 +63,7 @@ output "text" { value = terraform_data.example.triggers_replace }
 
 export const terraform: Recipe = {
   name: 'terraform',
-  page,
+  page: 'docs/use/clients.md',
   headings: ['Terraform'],
   needs: { conda: { terraform: 'terraform' } },
   version: 'terraform version | sed -n 1p',

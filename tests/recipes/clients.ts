@@ -3,6 +3,7 @@ import type { Recipe } from './recipe.ts';
 import type { Terminal } from './terminal.ts';
 
 const page = 'docs/use/clients.md';
+const referencePage = 'docs/reference/applications.md';
 
 /** Makes the folder that the examples store. `cat.jpg` is large enough for a multipart upload by aws-cli and boto3. */
 async function makePhotos(terminal: Terminal): Promise<void> {
@@ -70,7 +71,7 @@ export const clientRecipes: readonly Recipe[] = [
   },
   {
     name: 's3cmd',
-    page,
+    page: referencePage,
     headings: ['s3cmd'],
     needs: { debian: ['s3cmd'] },
     version: 's3cmd --version',
@@ -100,7 +101,7 @@ export const clientRecipes: readonly Recipe[] = [
   },
   {
     name: 'minio-js',
-    page,
+    page: referencePage,
     headings: ['minio-js'],
     needs: {},
     version: npmVersion('minio'),
@@ -121,7 +122,7 @@ export const clientRecipes: readonly Recipe[] = [
   },
   {
     name: 'duckdb',
-    page,
+    page: referencePage,
     headings: ['DuckDB'],
     needs: {},
     version: pythonVersion('duckdb'),
@@ -137,7 +138,7 @@ duckdb.install_extension(str(next(folder.glob("extensions/*/httpfs.duckdb_extens
   },
   {
     name: 'pyarrow',
-    page,
+    page: referencePage,
     headings: ['pyarrow'],
     needs: {},
     version: pythonVersion('pyarrow'),
@@ -147,7 +148,7 @@ duckdb.install_extension(str(next(folder.glob("extensions/*/httpfs.duckdb_extens
   },
   {
     name: 'registry',
-    page,
+    page: referencePage,
     headings: ['Container registry'],
     needs: { debian: ['docker-registry'] },
     version: 'docker-registry --version',

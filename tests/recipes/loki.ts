@@ -3,7 +3,7 @@ import type { Recipe } from './recipe.ts';
 /** Runs the settings through Loki's storage library alone. */
 export const loki: Recipe = {
   name: 'loki',
-  page: 'docs/use/clients.md',
+  page: 'docs/reference/applications.md',
   headings: ['Loki'],
   needs: { go: 'objstore' },
   version: `grep -o 'thanos-io/objstore v[^ ]*' "$DRIVERS/objstore/go.mod"`,

@@ -16,8 +16,14 @@ export const pages = [
   'docs/operate/disks.md',
   'docs/operate/backup.md',
   'docs/reference/iam.md',
+  'docs/reference/applications.md',
 ] as const;
 export type Page = (typeof pages)[number];
+
+/** Returns the page whose first section prepares the examples of this one. */
+export function preparedBy(page: Page): Page {
+  return page === 'docs/reference/applications.md' ? 'docs/use/clients.md' : page;
+}
 
 /** Returns the TOML blocks of a page as one text, to be added to a config. */
 export function configOf(page: Page): string {

@@ -8,7 +8,7 @@ import { openPrivateNetwork, type PrivateNetwork } from '../docs/network.ts';
 import { CommandError, ShellSession } from '../docs/shell_session.ts';
 import { installPython, venv } from '../e2e/install_clients.ts';
 import { installDebian } from '../e2e/programs.ts';
-import { checkout, readSections, type Page } from './page.ts';
+import { checkout, preparedBy, readSections, type Page } from './page.ts';
 import { provide } from './programs.ts';
 import type { Recipe } from './recipe.ts';
 import { Terminal } from './terminal.ts';
@@ -117,7 +117,7 @@ export class Runner {
       env: this.#env,
     });
     try {
-      await copyFile(await this.#firstState(recipe.page), terminal.path('.state'));
+      await copyFile(await this.#firstState(preparedBy(recipe.page)), terminal.path('.state'));
       await copyFile(join(this.#work, 'store/data/certs/ca.pem'), terminal.path('ca.pem'));
       if (recipe.user !== undefined) execFileSync('chown', ['-R', recipe.user, folder]);
       await terminal.shell(

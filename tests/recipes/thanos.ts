@@ -14,7 +14,7 @@ function samples(): string {
 
 export const thanos: Recipe = {
   name: 'thanos',
-  page: 'docs/use/clients.md',
+  page: 'docs/reference/applications.md',
   headings: ['Thanos'],
   needs: { debian: ['prometheus'], named: { THANOS: 'thanos' } },
   version: 'thanos --version 2>&1 | head -1',

@@ -4,7 +4,7 @@ import type { Terminal } from './terminal.ts';
 
 export const velero: Recipe = {
   name: 'velero',
-  page: 'docs/use/clients.md',
+  page: 'docs/reference/applications.md',
   headings: ['Velero'],
   needs: {
     conda: { etcd: 'etcd', 'kube-apiserver': 'kubernetes-server', kubectl: 'kubernetes-client' },
