@@ -77,15 +77,19 @@ export class Machine {
     this.#logStart = (await stat(this.logFile)).size;
     this.#server = await ServerProcess.start(this.#startOptions());
     const admin = await this.caller('admin');
-    await until(
-      'a ready store',
-      async () => (await admin.call({ method: 'GET', path: '/health/ready' })).status === 200,
-    );
+    await until('a ready store', async () => {
+      // Such a store waits for its operator.
+      const refusal = /the disk holds an older copy[^"]*cannot be rebuilt/.exec(
+        await this.#logSinceStart(),
+      )?.[0];
+      if (refusal !== undefined) throw new LostStateError(refusal);
+      return (await admin.call({ method: 'GET', path: '/health/ready' })).status === 200;
+    });
   }
 
   /** Checks the log since the last start. A damaged replica or index repairs itself, so no client would notice it. */
   async assertUndamaged(): Promise<void> {
-    const lines = (await readFile(this.logFile)).toString('utf8', this.#logStart).split('\n');
+    const lines = (await this.#logSinceStart()).split('\n');
     const damage = lines.find((line) => /(?<!missing or )\bdamaged\b(?!":)|Corruption/.test(line));
     if (damage !== undefined) throw new Error(`a cut was taken for damage: ${damage}`);
   }
@@ -107,6 +111,10 @@ export class Machine {
     return new S3Caller({ host: '127.0.0.1', port, ca, region: 'us-east-1', ...this.#keys });
   }
 
+  async #logSinceStart(): Promise<string> {
+    return (await readFile(this.logFile)).toString('utf8', this.#logStart);
+  }
+
   #startOptions(): StartOptions {
     const env = {
       NODE_OPTIONS: this.preloads.map((path) => `--import=${import.meta.resolve(path)}`).join(' '),
@@ -121,6 +129,9 @@ export class Machine {
     };
   }
 }
+
+/** The replicas have noticed that their disks lack what they had synced. */
+export class LostStateError extends Error {}
 
 export async function until(what: string, isReached: () => boolean | Promise<boolean>): Promise<void> {
   const deadlineMs = performance.now() + 300_000;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { syncDirectory } from '../../base/files/durable_files.ts';
 import type { Random } from '../sim/random.ts';
 import { Ledger, LostWriteError } from './ledger.ts';
-import { until, type Machine } from './machine.ts';
+import { LostStateError, until, type Machine } from './machine.ts';
 
 interface Trial {
   /** It has had `s3d init`, and its power is off. */
@@ -35,7 +35,8 @@ async function control(trial: Trial): Promise<void> {
     } catch (error) {
       // The store may notice the loss by itself, and refuse to go on.
       const refusal = /^s3d: .*(?:older copy|damaged).*/m.exec(readFileSync(machine.logFile, 'utf8'))?.[0];
-      const loss = error instanceof LostWriteError ? error.message : refusal;
+      const loss =
+        error instanceof LostWriteError || error instanceof LostStateError ? error.message : refusal;
       if (loss === undefined) throw error;
       trial.report(`loses data without syncs, as it must: ${loss}`);
       return;
