@@ -17,7 +17,7 @@ import { changeErasureSet } from '../../backend/distributed/members/set_changes.
 import { NodeLineage } from '../../backend/distributed/audit/node_lineage.ts';
 import { defaultTiming, type Membership } from '../../backend/distributed/ports.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import { Lineage } from '../../backend/state/lineage.ts';
+import { auditHaltedKey, Lineage } from '../../backend/state/lineage.ts';
 import { refuseWhileHalted } from '../../admin/cluster/audit_view.ts';
 import type { ClusterControl, DiskControl } from '../../admin/cluster/cluster_control.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
@@ -53,7 +53,16 @@ export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof 
       throw error;
     }
   };
+  // A removal moves only the shards that the metadata knows, and its end tells the operator that the disk can go.
+  const refuseRemovalWhileHalted = async (name: string): Promise<void> => {
+    if (!(await state.exists('state', auditHaltedKey))) return;
+    throw new ControlRefusedError(
+      'audit_halted',
+      `deletion is halted, so ${name} may have objects that this metadata doesn't know; check your objects and run 's3d admin audit resume' first, or drain it and keep its data`,
+    );
+  };
   const empty = async (id: number, remove: boolean): Promise<void> => {
+    if (remove) await refuseRemovalWhileHalted(`node ${id}`);
     // Emptying a node moves only shards. A disk that is away may come back with the only copy of its files.
     const need = id === filesNode ? await needForFiles(state) : undefined;
     if (need !== undefined) throw new ControlRefusedError('has_files', `the disk of node ${id} ${need}`);
@@ -74,7 +83,10 @@ export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof 
     weigh: (id, weight) => change((set) => weighMember(set, { id, weight })),
     locate: (at) => change((set) => locateHost(set, at)),
     balance: () => change((set) => balanceMembers(set)),
-    changeSet: (id, how) => change((set) => changeErasureSet(set, { id, change: how })),
+    changeSet: async (id, how) => {
+      if (how === 'remove') await refuseRemovalWhileHalted(`set ${id}`);
+      await change((set) => changeErasureSet(set, { id, change: how }));
+    },
     acceptOlder: async () => oldState?.acceptOlder(),
     acceptMissing: async () => oldState?.acceptMissing(),
     resumeAudit: async () => {
