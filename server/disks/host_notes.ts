@@ -21,7 +21,18 @@ export async function hostNotes(
     paths.map((path) => mountPointOf(resolve(path))),
     { clusterId: identity.clusterId, logger },
   );
-  return async () => [...(await hidden()), ...baseDiskNotes(context)];
+  return async () => [...(await hidden()), ...baseDiskNotes(context), ...systemNotes()];
+}
+
+/** On macOS, only `F_FULLFSYNC` flushes the drive's cache, and LevelDB doesn't use it. */
+function systemNotes(): Suggestion[] {
+  if (process.platform !== 'darwin') return [];
+  return [
+    {
+      problem: 'on macOS, a power cut can lose acknowledged writes or damage the metadata',
+      remedy: 'use Linux for data that you must keep',
+    },
+  ];
 }
 
 /** Returns the warning for a store in one folder that was told to grow. Whoever waits for `health` must not take that as done. */

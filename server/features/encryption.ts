@@ -2,13 +2,15 @@ import type { Registry } from 'prom-client';
 import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { Problem } from '../../admin/cluster/verdict.ts';
 import { encryptionRoutes } from '../../admin/encryption/routes.ts';
+import { builtInKeyId } from '../../backend/content/encryption/built_in_key.ts';
 import { readKeyStatus } from '../../backend/content/encryption/key_status.ts';
 import { problemsOf, type VaultState } from '../../backend/content/encryption/vault_keys.ts';
 import { refuse } from '../../backend/engine/context.ts';
 import { VaultCheck } from '../../backend/engine/key_rotation/vault_check.ts';
 import { counted } from '../../base/text/counted.ts';
 import { readGauge } from '../metrics/instruments.ts';
-import type { Feature } from './feature.ts';
+import { sharedReading } from '../metrics/reading.ts';
+import { healthReading, type Feature, type FeatureGateway } from './feature.ts';
 
 /** Reports the master keys, and whether this gateway can use those that are in Vault. */
 export const encryption: Feature<VaultCheck> = {
@@ -18,10 +20,14 @@ export const encryption: Feature<VaultCheck> = {
     ({ worker }) =>
     async () =>
       vaultWarnings(worker.state),
-  suggestions:
-    ({ worker }) =>
-    async () =>
-      vaultNotes(worker.state === 'unknown' ? undefined : worker.state),
+  suggestions: (gateway) => {
+    const { worker } = gateway;
+    const ofKeyFile = sharedReading(() => keyFileNotes(gateway), healthReading);
+    return async () => [
+      ...vaultNotes(worker.state === 'unknown' ? undefined : worker.state),
+      ...((await ofKeyFile()) ?? []),
+    ];
+  },
   routes: (_admin, { engine }) =>
     encryptionRoutes({
       // A server always has the key from its cluster secret.
@@ -29,6 +35,20 @@ export const encryption: Feature<VaultCheck> = {
         readKeyStatus(engine.protection.keys ?? refuse('NotImplemented', 'This store has no keys.')),
     }),
 };
+
+/** s3d can't see the operator's copies of the key file, so the note stays for as long as content may need the file. */
+async function keyFileNotes({ context, engine }: FeatureGateway<VaultCheck>): Promise<Suggestion[]> {
+  const file = context.config.encryption.key_file;
+  if (file === '') return [];
+  const needed = (await engine.protection.keys?.needed()) ?? [];
+  if (needed.every(({ id, vaultKey }) => id === builtInKeyId || vaultKey !== undefined)) return [];
+  return [
+    {
+      problem: `encrypted objects can't be read without the keys in ${file}, and no backup or recovery file has them`,
+      remedy: 'keep a copy of that file away from the store',
+    },
+  ];
+}
 
 /** Returns the warnings for `/health`. They name no key and no address, because they are public. */
 function vaultWarnings(state: VaultCheck['state']): Problem[] {
