@@ -266,6 +266,12 @@ export async function startDistributed(
   shutdown.add('clock watch', async () => skew.close());
   void skew.check();
   const exposure = (): ReturnType<typeof readExposure> => readExposure(state, diskSourceIn(parts.engine));
+  const archives = viewArchives({
+    state,
+    settings: context.settings,
+    clock,
+    pausedMs: () => context.diskSleep?.reportsPausedMs,
+  });
   const sources = {
     clusterId: identity.clusterId,
     nodes: () => nodes.members,
@@ -280,6 +286,8 @@ export async function startDistributed(
     weakerContent: parts.code.weakerContent,
     exposure,
     ownHost: context.roles.nodes[0]?.host,
+    hasArchive: async () =>
+      (await archives.archives())?.some((one) => one.kind === 'disks' && one.state === 'current') === true,
     isRepairPaused: () => jobs.isPaused('repair'),
     repairRate: () => {
       const { rate, disk_rate: diskRate } = context.settings.current.repair;
@@ -289,13 +297,7 @@ export async function startDistributed(
   };
   const cluster = distributedView(sources);
   const suggesters: (() => Promise<readonly Suggestion[]>)[] = [];
-  const archives = viewArchives({
-    state,
-    settings: context.settings,
-    clock,
-    pausedMs: () => context.diskSleep?.reportsPausedMs,
-  });
-  suggesters.push(archives.suggestions);
+  suggesters.push(archives.suggestions, async () => (await database.suggestions?.()) ?? []);
   const recoveryFiles = new RecoveryFileKeeper(context, { state, disks, configText: process.configText });
   await recoveryFiles.start(shutdown);
   const recoveryKey = new RecoveryKeys(context, {

@@ -1,3 +1,4 @@
+import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { Problem } from '../../admin/cluster/verdict.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Registry } from 'prom-client';
@@ -44,6 +45,8 @@ export interface ConnectedDatabase extends Database {
   readonly isFailing?: boolean;
   /** Returns what slows the database down, one line each. */
   readonly warnings?: () => Promise<readonly Problem[]>;
+  /** Returns the settings of the database that can lose acknowledged writes. */
+  readonly suggestions?: () => Promise<readonly Suggestion[]>;
   /** Returns the replicas that belong to the cluster at present. */
   readonly replicas: () => readonly DbAddress[];
   /** Returns how to reach the REST service of each replica. PostgreSQL has none. */

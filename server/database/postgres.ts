@@ -1,4 +1,5 @@
 import type { Registry } from 'prom-client';
+import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import { reusedFor } from '../../base/async/reused_for.ts';
@@ -62,7 +63,17 @@ export async function connectPostgres(
     if (!hasPrimary(found)) return [unread("the state of PostgreSQL's primary")];
     return found.flatMap((status) => (status.role === 'down' ? [] : (status.oldSnapshots ?? [])));
   };
-  return Object.assign(database, { status: { read }, warnings, replicas: () => [] });
+  const suggestions = async (): Promise<Suggestion[]> => (await statuses()).flatMap(riskNotes);
+  return Object.assign(database, { status: { read }, warnings, suggestions, replicas: () => [] });
+}
+
+/** These are no warnings, because an operator may have chosen such a setting, and the store works with it. */
+function riskNotes(status: ServerStatus): Suggestion[] {
+  if (status.role === 'down') return [];
+  return status.risks.map((risk) => ({
+    problem: `PostgreSQL at ${status.address}: ${risk}`,
+    remedy: "correct this in PostgreSQL, and check it with 's3d admin db status'",
+  }));
 }
 
 /** Lowers the default number of gateway threads, so that all processes of the cluster find connections. */

@@ -51,6 +51,8 @@ export interface ViewSources extends LayoutSources, PlacementSources {
   /** Returns the objects per second that all gateways together repair now. */
   readonly repairedPerSecond?: () => Promise<number | undefined>;
   readonly isRepairPaused?: () => boolean;
+  /** Returns whether the metadata's archive on the disks is known to be current. */
+  readonly hasArchive?: () => Promise<boolean>;
   readonly weakerContent?: () => Promise<OldContent | undefined>;
 }
 
@@ -95,7 +97,10 @@ export function distributedView(sources: ViewSources): ClusterView {
     },
     protectionOf: async (content, usable) =>
       viewContent(seenSituation(sources, await hosts()), { content, usable }),
-    notes: kept(async () => layoutNotes(sources, await nodes())),
+    notes: kept(async () => {
+      const [seen, hasArchive = false] = await Promise.all([nodes(), sources.hasArchive?.()]);
+      return layoutNotes(sources, { nodes: seen, hasArchive });
+    }),
     // Everybody may ask for these, and each answer needs a read of the database.
     obstacles: kept(() => findObstacles(sources)),
     warnings: kept(async () => [

@@ -184,12 +184,12 @@ describe('the start line', () => {
 test.each<[Layout, string | undefined]>([
   [
     { hosts: 'aaaa', dbs: 'a', rs: [2, 2] },
-    'the loss of 1 disk can take all of it, while the content survives the loss of 2 disks',
+    'the loss of 1 disk can take all its replicas, while the content survives the loss of 2 disks',
   ],
   [{ hosts: 'aaaa', dbs: 'aaa', rs: [2, 2] }, undefined],
   [{ hosts: 'aaaa', dbs: 'a', rs: [4, 0] }, undefined],
   [{ hosts: 'aaaa', dbs: '', rs: [2, 2] }, undefined],
-  [{ hosts: 'aaaaaaaa', dbs: 'aaa', rs: [4, 4] }, 'the loss of 3 disks can take all of it'],
+  [{ hosts: 'aaaaaaaa', dbs: 'aaa', rs: [4, 4] }, 'the loss of 3 disks can take all its replicas'],
   [threeByThree, undefined],
   [{ hosts: 'abcde', dbs: 'abcde', rs: [3, 2] }, undefined],
   [{ ...threeByThree, dbs: 'aab' }, 'the loss of 1 host can stop it'],
@@ -197,6 +197,33 @@ test.each<[Layout, string | undefined]>([
 ])('the note about the metadata of %j: %s', async (layout, note) => {
   const notes = (await clusterOf(layout).view().notes!()).filter((line) => line.startsWith('the metadata'));
   expect(notes).toEqual(note === undefined ? [] : [expect.stringContaining(note)]);
+});
+
+test.each<[Layout, string | undefined]>([
+  [{ hosts: 'aaaaaaaa', dbs: 'aaa', rs: [4, 4] }, undefined],
+  [{ hosts: 'aaaa', dbs: 'a', rs: [2, 2] }, 'the loss of 1 disk can stop it'],
+  [{ hosts: 'aaaaaaaa', dbs: 'aaa', rs: [6, 2], storageClass: [4, 4] }, '3 disks can take all its replicas'],
+])('beside a current archive, the note about the metadata of %j: %s', async (layout, note) => {
+  const view = distributedView({ ...clusterOf(layout).sources, hasArchive: async () => true });
+  expect(await view.notes!()).toEqual(note === undefined ? [] : [expect.stringContaining(note)]);
+});
+
+test.each<[Layout, string | undefined]>([
+  [{ hosts: 'aaaa', rs: [2, 2] }, undefined],
+  [{ hosts: 'aaaa', rs: [2, 2], down: [1] }, 'an object needs 4 nodes, and 3 are left'],
+  [{ hosts: 'aaaaa', rs: [2, 2], down: [1] }, undefined],
+  [{ hosts: 'aaaaa', rs: [2, 2], down: [1, 2] }, 'the store has no spare node'],
+  [{ hosts: 'aa', rs: [2, 0], down: [1] }, undefined],
+])('the note about spare nodes of %j: %s', async (layout, note) => {
+  const notes = await clusterOf({ ...layout, dbs: 'aaa' }).view().notes!();
+  expect(notes).toEqual(note === undefined ? [] : [expect.stringContaining(note)]);
+});
+
+test('the nodes of another erasure set are no spares', async () => {
+  const { sources } = clusterOf({ hosts: 'aaaaaa', dbs: 'aaa', rs: [2, 1], down: [4] });
+  const members = sources.members().members.map((one) => ({ ...one, set: Math.floor(one.id / 3) }));
+  const view = distributedView({ ...sources, members: () => ({ version: 1, setSize: 3, members }) });
+  expect(await view.notes!()).toEqual([expect.stringContaining('erasure set 1 has no spare node')]);
 });
 
 test('the status gives the usable capacity where the weights cannot be met', async () => {

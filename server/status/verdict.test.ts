@@ -233,7 +233,7 @@ test.each([
   [2600, 4],
   [2600, 2000],
 ])(
-  'a failed disk with %i shards, %i of them queued, is one finding that counts all',
+  'a failed disk with %i shards, %i of them queued, is one warning that counts all',
   async (count, queued) => {
     const { nodes, view, fill } = storeOf();
     await fill(count, queued);
@@ -248,6 +248,7 @@ test.each([
         effect: expect.stringContaining(`${objects} objects or parts lack shards`) as string,
         failed_disk: { role: 'node', path: '/mnt/1/shards' },
       },
+      { severity: 'note', problem: expect.stringContaining('no spare node') as unknown },
     ]);
   },
 );
