@@ -10,7 +10,7 @@ import { VaultCheck } from '../../backend/engine/key_rotation/vault_check.ts';
 import { counted } from '../../base/text/counted.ts';
 import { readGauge } from '../metrics/instruments.ts';
 import { sharedReading } from '../metrics/reading.ts';
-import { healthReading, type Feature, type FeatureGateway } from './feature.ts';
+import type { Feature, FeatureGateway } from './feature.ts';
 
 /** Reports the master keys, and whether this gateway can use those that are in Vault. */
 export const encryption: Feature<VaultCheck> = {
@@ -22,7 +22,7 @@ export const encryption: Feature<VaultCheck> = {
       vaultWarnings(worker.state),
   suggestions: (gateway) => {
     const { worker } = gateway;
-    const ofKeyFile = sharedReading(() => keyFileNotes(gateway), healthReading);
+    const ofKeyFile = sharedReading(() => keyFileNotes(gateway));
     return async () => [
       ...vaultNotes(worker.state === 'unknown' ? undefined : worker.state),
       ...((await ofKeyFile()) ?? []),
