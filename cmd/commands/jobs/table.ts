@@ -30,7 +30,7 @@ export const jobCommands: readonly Command[] = [
       "For scrub and rebalance, it is the pause of 's3d admin scrub pause' and 's3d admin rebalance stop'. " +
       'Processes before 0.3.0 ignore all other pauses; -all names those that it finds. ' +
       'Compaction goes on while a disk is nearly full, and so does the rebuilding of a node that has been down for long. ' +
-      "usage and access-log cannot be paused. 's3d admin health' warns while repair, heal-scan, spread, replication, gc or notifications is paused.",
+      "usage and access-log cannot be paused. 's3d admin health' warns while repair, heal-scan, spread, replication, comparison, backup, undo, gc or notifications is paused.",
   },
   { ...order, name: 'admin jobs resume', summary: 'end the pause of a job' },
   {
