@@ -128,7 +128,7 @@ crash-mutants: $(WASM) ## the same with every known bug, each of which must be f
 	node tests/crash/run.ts --mutants $(addprefix --only ,$(ONLY))
 
 ##@ Cause real faults
-.PHONY: campaign campaign-db campaign-cluster campaign-losses campaign-operators campaign-rows kill-node power-cuts minio-full
+.PHONY: campaign campaign-db campaign-cluster campaign-losses campaign-operators campaign-programs campaign-rows kill-node power-cuts minio-full
 
 campaign: campaign-db campaign-cluster ## real processes under faults, everything checked: make campaign CAMPAIGN_MINUTES=60
 
@@ -143,6 +143,9 @@ campaign-losses: $(WASM) ## lost replicas, disks and system disks, then s3d reco
 
 campaign-operators: $(WASM) ## every kind of store under late disks, flipped bits, growth and more (needs root): SEED=n SEEDS=100 CAMPAIGN_OPTIONS='--store init --events full'
 	node tests/campaign/operators.ts $(addprefix --seed ,$(SEED)) $(addprefix --seeds ,$(SEEDS)) $(CAMPAIGN_OPTIONS)
+
+campaign-programs: $(WASM) ## restic, rclone, a registry and Delta Lake on a store that grows, loses disks and restarts: CAMPAIGN_MINUTES=120 (needs root; not part of CI)
+	node tests/campaign/programs.ts --minutes $(CAMPAIGN_MINUTES) $(addprefix --seed ,$(SEED)) $(CAMPAIGN_OPTIONS)
 
 campaign-rows: $(WASM) ## no thread's cache of rows shows an old state. CAMPAIGN_OPTIONS='--mutant uncounted' or outside: it finds such a bug
 	node tests/campaign/row_cache.ts --minutes $(CAMPAIGN_MINUTES) $(addprefix --seed ,$(SEED)) $(CAMPAIGN_OPTIONS)

@@ -2,6 +2,7 @@ import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { freePortBlock } from '../../base/testing/free_ports.ts';
 import { BaseCluster } from './base_cluster.ts';
+import type { Endpoint } from './endpoint.ts';
 import { runS3d, s3dOutput, type Finished } from './run_s3d.ts';
 import { S3Caller } from './s3_caller.ts';
 import type { ServerProcess } from './server_process.ts';
@@ -123,6 +124,16 @@ export class InitStore extends BaseCluster {
   async loseSystemDisk({ folder }: InitHost): Promise<void> {
     await rm(folder, { recursive: true });
     await mkdir(folder);
+  }
+
+  /** Returns the host's S3 endpoint with the administrator's key, for real clients. */
+  endpoint({ name }: InitHost): Required<Endpoint> {
+    const { accessKeyId, secretAccessKey } = this.#access;
+    return {
+      url: `https://${name}:${this.#port}`,
+      caFile: this.caFile,
+      keys: { accessKeyId, secretAccessKey },
+    };
   }
 
   /** @param user signs in place of the administrator */
