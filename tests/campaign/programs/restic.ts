@@ -24,7 +24,7 @@ export async function startRestic({ store, bucket, folder, random }: Workplace):
     async check() {
       await command('--no-cache', 'check', '--read-data');
       await command('--no-cache', 'restore', 'latest', '--target', restored);
-      await run('diff', ['--recursive', '--brief', source, join(restored, source)]);
+      await run('sh', ['-c', 'diff --recursive --brief "$0" "$1" >&2', source, join(restored, source)]);
       const snapshots = JSON.parse(await command('snapshots', '--json')) as unknown[];
       return `${snapshots.length} snapshots pass check --read-data, and the last restores`;
     },

@@ -83,12 +83,10 @@ export class Store implements AsyncDisposable {
     await this.becomeHealthy();
   }
 
-  /** Lets an event happen, and waits until the store is healthy again. */
   async undergo(kind: EventKind): Promise<void> {
     if (kind === 'growth') await this.#grow();
     else if (kind === 'lost disk') await this.#loseDisk();
     else await (this.#restarted = this.#restart(kind === 'restart' ? 'SIGTERM' : 'SIGKILL'));
-    await this.becomeHealthy();
   }
 
   /** Returns whether a restart was under way at any time since then. If one still is, it first waits for its end. */
@@ -98,8 +96,10 @@ export class Store implements AsyncDisposable {
     return true;
   }
 
-  async becomeHealthy(): Promise<void> {
+  /** Waits until `s3d admin health` passes and nothing is left to repair or move, or until the signal. */
+  async becomeHealthy(signal?: AbortSignal): Promise<void> {
     await eventually(this.#setting, 'the store is healthy', async () => {
+      if (signal?.aborted === true) return undefined;
       // This question is cheaper, because it starts no process.
       const objection = await unreadiness(this.#store);
       if (objection !== undefined) return objection;

@@ -102,6 +102,8 @@ async function causeEvents({ events, halfMs }: Plan, { store, signal, log }: Sce
     log(`--- ${kind}`);
     const struckMs = performance.now();
     await store.undergo(kind);
+    await store.becomeHealthy(signal);
+    signal.throwIfAborted();
     log(`healthy after ${Math.round((performance.now() - struckMs) / 1000)} s`);
   }
   await pause(beginMs + halfMs, signal);
