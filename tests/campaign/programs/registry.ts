@@ -31,7 +31,6 @@ export async function startRegistry(place: Workplace): Promise<Program> {
   // A signal ends the campaign without disposing of anything.
   process.once('exit', () => void registry.stop());
   const base = blobOf(randomBytes(16 * MiB));
-  await registry.pushBlob(name, base);
   const images = new Map<number, Image>();
 
   async function pull(number: number): Promise<void> {
@@ -59,6 +58,7 @@ export async function startRegistry(place: Workplace): Promise<Program> {
   return {
     paceMs: 15_000,
     async step(step) {
+      if (step === 0) await registry.pushBlob(name, base);
       const image = images.get(step) ?? imageOf(base, blobOf(randomBytes(random.between(MiB, 12 * MiB))));
       images.set(step, image);
       for (const blob of image.own) await registry.pushBlob(name, blob);
