@@ -6,6 +6,9 @@ import { countRows, measure, type Usage } from './usage.ts';
 
 type Limits = Pick<Usage, 'rows' | 'shardsMiB' | 'replicasMiB'>;
 
+/** These tables must be left without any row. */
+const bucketTables = ['buckets', 'settings', 'objects', 'versions', 'multipart', 'parts'];
+
 export async function deleteBucket({ caller }: Store, bucket: string): Promise<void> {
   for (const { path } of await listVersions(caller, bucket))
     await succeed(caller, { method: 'DELETE', path });
@@ -15,8 +18,8 @@ export async function deleteBucket({ caller }: Store, bucket: string): Promise<v
 /** Returns the most that a store may use once it is empty again. It doesn't depend on how much was stored, or for how long. */
 export function limitsAfter(empty: Usage, disks: number): Limits {
   return {
-    // Each disk has a few rows, and jobs leave their leases and reports.
-    rows: empty.rows + 20 + 4 * disks,
+    // Each added disk has three rows, and jobs leave their leases and reports.
+    rows: empty.rows + 4 * disks,
     // The archive keeps up to 16 MiB of the metadata's log, with parity, in segments that may be half dead. Each disk has an index.
     shardsMiB: empty.shardsMiB + 64 + 8 * disks,
     // Each of the three keeps 16 MiB of its log, in segments of 32 MiB, and has a LevelDB.
@@ -30,6 +33,8 @@ export async function shrinkTo(
   { store, log }: { store: Store; log: (line: string) => void },
 ): Promise<void> {
   await eventually({ log }, 'the space has returned', async () => {
+    const rows = await countRows(store);
+    if (bucketTables.some((table) => table in rows)) return `rows are left: ${JSON.stringify(rows)}`;
     const usage = await measure(store);
     const above = (['rows', 'shardsMiB', 'replicasMiB'] as const).filter(
       (name) => usage[name] > limits[name],
@@ -38,6 +43,6 @@ export async function shrinkTo(
     const figures = above.map(
       (name) => `${name} is ${Math.round(usage[name])}, above ${Math.round(limits[name])}`,
     );
-    return `${figures.join('; ')}; rows: ${JSON.stringify(await countRows(store))}`;
+    return `${figures.join('; ')}; rows: ${JSON.stringify(rows)}`;
   });
 }
