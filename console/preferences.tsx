@@ -26,7 +26,7 @@ export function Preferences({ session: { person } }: { readonly session: Session
           <h2>Session</h2>
           <Facts
             rows={[
-              ['User', person.name],
+              ['User', person.display_name],
               person.login === 'key' ? ['Access key', person.access_key_id] : ['ARN', person.arn],
               ['Account', person.account_id],
               ['Region', person.region],

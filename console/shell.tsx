@@ -43,7 +43,7 @@ export function Shell({ session }: { readonly session: Session }): VNode {
       <div class="person">
         <div class="grow">
           <p class="clip">
-            <Name text={person.name} />
+            <Name text={person.display_name} />
           </p>
           <small>{person.admin ? 'Administrator' : 'User'}</small>
         </div>

@@ -17,6 +17,8 @@ export interface ProviderLogin {
 
 /** Answer to `GET /console/session`. */
 export interface Person extends Pick<User, 'name' | 'account_id' | 'admin' | 'policy'> {
+  /** Name to show. It is `name`, except for the root user of `s3d server`, whose `name` is always `main`. */
+  readonly display_name: string;
   /** Without a key, the ID of the session's temporary credentials. */
   readonly access_key_id: string;
   readonly login: 'key' | 'password' | 'oidc' | 'ldap';

@@ -20,6 +20,8 @@ export interface ConsoleOptions {
   readonly sealer: SecretSealer;
   /** Names of the admin listener, as HOST or HOST:PORT, to which a provider may send people back. */
   readonly ownHosts: readonly string[];
+  /** The name in `MINIO_ROOT_USER`, which is the ID of its key. Only `s3d server` has one. */
+  readonly rootUser?: string | undefined;
   readonly clock: () => number;
   /** Returns the app of the S3 listener, or undefined while the gateway starts or stops. */
   readonly s3App: () => S3App | undefined;

@@ -72,6 +72,7 @@ function describe({ credential, expiresMs, keyless }: Session, options: RouteOpt
     login: keyless?.kind ?? 'key',
     arn: principalArn(credential),
     name: credential.displayName,
+    display_name: credential.accessKeyId === options.rootUser ? options.rootUser : credential.displayName,
     account_id: credential.accountId,
     admin: credential.admin,
     policy,

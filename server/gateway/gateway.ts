@@ -20,6 +20,7 @@ import type { S3App } from '../../s3/app.ts';
 import { LockService } from '../../s3db/locks/lock_service.ts';
 import { listenAny } from '../../transport/listen_any.ts';
 import { expiryMetric, expiryWarnings } from '../certificates/expiry.ts';
+import { recoveryDisksOf } from '../config/command_line.ts';
 import { adminAddress, adminUsesTls, hostOf, servedBuckets } from '../config/roles.ts';
 import type { OpenBackend, WriteReadiness } from '../features/feature.ts';
 import { idlePolicyLines, signInFacts } from '../features/policy_warnings.ts';
@@ -259,6 +260,7 @@ export async function startGateway(
           formatAddress({ host: name, port: adminAt.port }),
         ),
       ],
+      rootUser: recoveryDisksOf(config.file) === undefined ? undefined : config.auth[0]?.access_key_id,
       clock,
       s3App: () => s3App,
       s3Listener: { port, tls: config.tls, url: config.proxy.s3_url },

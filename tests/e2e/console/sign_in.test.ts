@@ -9,10 +9,11 @@ import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { exportZip } from '../../../iam/minio/testing/export_zip.ts';
 import { awsSdk } from '../../harness/aws_sdk.ts';
 import type { Endpoint } from '../../harness/endpoint.ts';
+import { FolderServer, rootKey } from '../../harness/folder_server.ts';
 import { OidcProvider } from '../../harness/oidc_provider.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig } from '../../harness/test_config.ts';
-import { button, openBrowser, screenshot } from './browser.ts';
+import { button, openBrowser, screenshot, signIn } from './browser.ts';
 
 const object = { Bucket: 'reports', Key: 'note.txt' };
 const name = '<img src=x onerror=alert(1)>';
@@ -196,4 +197,25 @@ test('a user replaces a first password, makes and deletes a key, and changes the
   await submit({ 'User name': 'bob', Password: 'the third one' });
   await button(page, 'Sign out').waitFor();
   expect(await page.locator('.person bdi').textContent()).toBe('bob');
+});
+
+test('the root user of s3d server sees its own name, and a key of a config file the name that it has there', async () => {
+  await using server = await FolderServer.create();
+  await server.start(['data', `--console-address=127.0.0.1:${server.port + 1}`]);
+  const logins = [
+    { url: `http://127.0.0.1:${server.port + 1}`, keys: rootKey, shown: rootKey.accessKeyId },
+    { url: origin, keys: testKeys, shown: 'main' },
+  ];
+  await page.context().clearCookies();
+  await page.goto('about:blank');
+  for (const { url, keys, shown } of logins) {
+    await page.goto(`${url}/console/#/settings`);
+    await button(page, 'Access key').click();
+    await signIn(page, keys);
+    expect(await page.locator('.person bdi').textContent()).toBe(shown);
+    const [answer] = await Promise.all([page.waitForResponse('**/console/session'), page.reload()]);
+    expect(await answer.json()).toMatchObject({ name: 'main', display_name: shown });
+    await page.getByText(`User${shown}`, { exact: true }).waitFor();
+    expect(await page.locator('.person bdi').textContent()).toBe(shown);
+  }
 });
