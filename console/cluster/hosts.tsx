@@ -4,6 +4,7 @@ import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { counted, readableTime } from '../ui/format.ts';
 import { Filter, usePaged } from '../ui/lists.tsx';
 import { Badge, Empty, Name, Sentence } from '../ui/parts.tsx';
+import { useRoute } from '../ui/route.ts';
 import { filtered, userOf, type DiskRow, type Host } from './disk_tree.ts';
 import { plainly } from './finding_groups.ts';
 import { Space } from './space.tsx';
@@ -19,7 +20,7 @@ interface Actions {
 
 /** Shows zones, their hosts and their disks. A large cluster unfolds only the hosts with faults. */
 export function Hosts({ hosts, ...actions }: Actions & { readonly hosts: readonly Host[] }): VNode {
-  const [filter, setFilter] = useState('');
+  const [filter, setFilter] = useState(useRoute().parameters.get('filter') ?? '');
   const found = filtered(hosts, filter);
   const [shown, pager] = usePaged(found, { size: hostsAtOnce, filter });
   const count = found.reduce((sum, { rows }) => sum + rows.length, 0);

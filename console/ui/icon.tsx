@@ -11,6 +11,8 @@ const paths = {
   edit: 'M4 20l1-5L16 4l4 4L9 19z',
   copy: 'M9 9h11v11H9zM5 15H4V4h11v1',
   check: 'M5 12l5 5 9-10',
+  warning: 'M12 4l9 16H3zM12 10v4M12 17h.01',
+  unknown: 'M8 9a4 4 0 1 1 6 3.5q-2 1-2 2.5M12 19h.01',
   people: 'M8 8a4 4 0 0 0 8 0 4 4 0 0 0-8 0M4 21a8 6 0 0 1 16 0',
   key: 'M4 16a4 4 0 0 0 8 0 4 4 0 0 0-8 0M11 13l9-9M16 8l3 3',
   policy: 'M12 3l8 3v6q0 6-8 9-8-3-8-9V6zM9 12l2 2 4-4',

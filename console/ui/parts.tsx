@@ -108,6 +108,22 @@ export function Facts({ rows }: { readonly rows: readonly (readonly [string, str
   );
 }
 
+/** Shows a few figures side by side, each below its name. */
+export function Figures(props: {
+  readonly figures: readonly (readonly [name: string, value: string, tone?: Tone | undefined])[];
+}): VNode {
+  return (
+    <dl class="figures">
+      {props.figures.map(([name, value, tone]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd class={tone}>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
 export function Table(props: {
   readonly title: string;
   readonly columns: readonly string[];

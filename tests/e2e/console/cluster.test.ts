@@ -2,13 +2,15 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, type S3Client } from '@aws-sdk/client-s3';
-import type { Page } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 import { expect, onTestFinished, test } from 'vitest';
 import { findingsOf } from '../../../admin/cluster/findings.ts';
-import type { Cluster } from '../../../admin/cluster/api.ts';
+import type { Cluster, DiskList, Finding } from '../../../admin/cluster/api.ts';
+import type { StoreInfo } from '../../../admin/maintenance/api.ts';
 import { isOnSystemDisk } from '../../../server/disks/marks.ts';
 import { awsSdk } from '../../harness/aws_sdk.ts';
 import { canMountDisks, Disk } from '../../harness/disks.ts';
+import { FolderServer, rootKey } from '../../harness/folder_server.ts';
 import { runS3d } from '../../harness/run_s3d.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { otherKeys, testKeys, writeTestConfig } from '../../harness/test_config.ts';
@@ -40,6 +42,24 @@ async function manage(page: Page, { name, task }: { name: string; task: string }
   await page.getByLabel('What to do').selectOption(task);
 }
 
+/** Returns the disks in the picture of the overview whose accessible names match. */
+function drives(page: Page, name: RegExp = /./): Locator {
+  return page.getByRole('group', { name: 'Disks by host' }).getByRole('link', { name });
+}
+
+/** Checks that the verdict, the disks, capacity and traffic can be seen without scrolling. */
+async function expectFirstScreen(page: Page): Promise<void> {
+  const size = { width: 1280, height: 800 };
+  await page.setViewportSize(size);
+  await page.getByText('in the last hour').waitFor();
+  await page.locator('.loading').first().waitFor({ state: 'detached' });
+  await page.evaluate('document.querySelector("main").scrollTo(0, 0)');
+  for (const name of ['Health', 'Disks', 'Capacity', 'Traffic']) {
+    const box = await page.getByRole('region', { name, exact: true }).boundingBox();
+    expect(box!.y + box!.height, name).toBeLessThanOrEqual(size.height);
+  }
+}
+
 onEachBackend((visit) => {
   const hasNodes = visit.backend !== 'filesystem';
   const isShown = (text: string): Promise<boolean> => visit.page.getByText(text).first().isVisible();
@@ -55,6 +75,31 @@ onEachBackend((visit) => {
       await visit.open('cluster');
       await page.getByText('The state of the store is unknown').waitFor();
       expect(await page.locator('.verdict .good').count()).toBe(0);
+    });
+
+  if (!hasNodes)
+    test('many findings leave room for the disks, and a disk whose size is unknown does not look fine', async () => {
+      const { page } = visit;
+      const findings = Array.from({ length: 12 }, (_, at): Finding => ({
+        severity: at < 8 ? 'warning' : 'note',
+        problem: `problem ${at} ${'is described at length '.repeat(8)}`,
+        remedy: `remedy ${at}.`,
+        commands: ['admin logs'],
+      }));
+      await page.route('**/findings', (route) =>
+        route.fulfill({ json: { findings, whole: false, may_fail: [] } }),
+      );
+      await page.route('**/disks', (route) => route.fulfill({ status: 503, json: { message: 'no disks' } }));
+      await visit.open('cluster');
+      await drives(page, /^Content: up, fill unknown/).waitFor();
+      expect(await page.locator('.picture .good').count()).toBe(0);
+      await page.getByLabel('Capacity', { exact: true }).getByText('no disks').waitFor();
+      await expectFirstScreen(page);
+      await inspect(visit, 'many-findings');
+      expect([await isShown('remedy 0.'), await isShown('remedy 11.')]).toEqual([true, false]);
+      await page.getByText('6 more problems and 4 notes').click();
+      await page.getByText('problem 11').click();
+      await page.getByText('remedy 11.').waitFor();
     });
 
   test('every page that the navigation leads to opens without an error', async () => {
@@ -80,7 +125,18 @@ onEachBackend((visit) => {
       .getByLabel('Capacity', { exact: true })
       .getByText(/free of .* usable$/)
       .waitFor();
-    await page.getByLabel('Contents').getByText('4, with old versions').waitFor(patience);
+    await page
+      .getByLabel('Capacity', { exact: true })
+      .getByText('Objects, with old versions4')
+      .waitFor(patience);
+    await page
+      .getByLabel('Traffic', { exact: true })
+      .getByText(/^[1-9]\d* requests in the last hour/)
+      .waitFor();
+    const users = hasNodes ? /^Node \d: up, \d+% used/ : /^Content and Metadata: up, \d+% used/;
+    await expect.poll(() => drives(page, users).count()).toBe(hasNodes ? 5 : 1);
+    expect(await isShown('Disks that may fail now')).toBe(hasNodes);
+    await expectFirstScreen(page);
     expect(await isShown('disks online')).toBe(hasNodes);
     expect(await isShown('leader')).toBe(visit.backend === 'distributed');
     await inspect(visit, 'overview');
@@ -208,7 +264,29 @@ onEachBackend((visit) => {
         (url) => url.pathname === '/cluster',
         (route) => route.fulfill({ json }),
       );
-      await visit.open('cluster/disks');
+      const headers = await csrfHeader(page);
+      const get = async <T>(path: string): Promise<T> =>
+        (await (await page.request.get(new URL(path, visit.url).href, { headers })).json()) as T;
+      const [info, disks] = [await get<StoreInfo>('/info'), await get<DiskList>('/disks')];
+      const ofNode = disks.directories.find(({ role }) => role === 'node');
+      // Node 499 has not recorded its directory, so its size is unknown.
+      const directories = nodes.slice(0, -1).map(({ id, host }) => ({ ...ofNode, id, host }));
+      await page.route('**/info', (route) => route.fulfill({ json: { ...info, nodes } }));
+      await page.route('**/disks', (route) => route.fulfill({ json: { ...disks, directories } }));
+      await visit.open('cluster');
+      await expect.poll(() => drives(page).count()).toBe(500);
+      expect(await page.getByLabel('Disks by state').getByRole('listitem').allTextContents()).toEqual([
+        '1 down',
+        '1 with unknown fill',
+        '498 up',
+        'databases: 1 of 1 up',
+      ]);
+      expect(await page.locator('.shelf h3 bdi').first().textContent()).toBe(markup);
+      expect(await drives(page).locator('.icon').count()).toBe(2);
+      await expectFirstScreen(page);
+      await inspect(visit, 'many-disks-overview');
+      await page.getByRole('link', { name: 'All disks' }).click();
+      await page.getByLabel('Filter disks').waitFor();
       await page.locator('summary').first().getByText(markup).waitFor();
       expect(await page.locator('li.disk').count()).toBe(1);
       await inspect(visit, 'many-disks');
@@ -223,6 +301,40 @@ onEachBackend((visit) => {
       await button(page, 'Delete orphans').click();
       await page.getByText('The next search deletes the orphans').waitFor();
     });
+});
+
+test('the picture shows the four disks of a machine, and which one is gone', async () => {
+  await using server = await FolderServer.create();
+  await server.start(['d{1...4}', `--console-address=127.0.0.1:${server.port + 1}`]);
+  await store(server.client(), 'data');
+  const { page, problems } = await openBrowser(server.folder);
+  await using cleanUp = new AsyncDisposableStack();
+  cleanUp.defer(() => page.context().close());
+  const visit = { page, backend: 'distributed' } as const;
+  await page.goto(`http://127.0.0.1:${server.port + 1}/console/#/cluster`);
+  await signIn(page, rootKey);
+  await page.getByText('4 of 4 disks online').waitFor();
+  const working = drives(page, /^Node \d.*: up, \d+% used, .* free of /);
+  await expect.poll(() => working.count()).toBe(4);
+  // The replicas of the database lie on these disks, and are no further ones.
+  await expect.poll(() => drives(page, /^Node \d+ and Database \d+: up/).count()).toBe(3);
+  expect(await drives(page).count()).toBe(4);
+  await expectFirstScreen(page);
+  await inspect(visit, 'four-disks');
+
+  await rename(server.path('d2'), server.path('gone'));
+  await page.getByRole('heading', { name: 'A disk has failed' }).waitFor();
+  const gone = drives(page, /^Node \d+ and Database \d+: missing, fill unknown, .*\/d2\//);
+  await gone.getByText('missing').waitFor();
+  await expect.poll(() => working.count()).toBe(3);
+  expect(await drives(page).count()).toBe(4);
+  await page.getByLabel('Disks by state').getByText('1 missing').waitFor();
+  await expectFirstScreen(page);
+  await inspect(visit, 'four-disks-one-gone');
+  await gone.click();
+  await page.getByRole('button', { name: 'Replace the disk of Node' }).waitFor();
+  expect(await page.locator('li.disk').count()).toBe(1);
+  expect(problems).toEqual([]);
 });
 
 test.skipIf(!canMountDisks)(
@@ -293,6 +405,16 @@ test.skipIf(!canMountDisks)(
     await page.getByText(`${disk.path}, is missing`).waitFor();
     expect(await button(page, 'Replace disk').count()).toBe(1);
     await page.getByText('4 of 5 disks online. Reads and writes work. No further disk may fail').waitFor();
+    const ofHost = (host: string): Locator => page.getByRole('list', { name: host, exact: true });
+    await ofHost(hosts[1])
+      .getByRole('link', { name: 'Node 2 and Database 2: missing, fill unknown' })
+      .waitFor();
+    await ofHost(hosts[1])
+      .getByRole('link', { name: /^Node 3: up, \d+% used, .* of 1\.\d+ GiB/ })
+      .waitFor();
+    await ofHost(hosts[2]).getByRole('link', { name: 'Node 4: up' }).waitFor();
+    expect(await page.locator('.shelf h3 bdi').allTextContents()).toEqual([hosts[1], hosts[0], hosts[2]]);
+    await expectFirstScreen(page);
     await inspect(visit, 'failed-overview');
     await page.getByRole('link', { name: 'Disks', exact: true }).click();
     await button(page, 'Replace the disk of Node 2').waitFor();
