@@ -33,7 +33,7 @@ export function DiskPicture(props: {
           All disks
         </a>
       </div>
-      <div class={`shelves ${scale}`} role="group" aria-label="Disks by host" tabIndex={0}>
+      <div class={`shelves ${scale}`} role="group" aria-label="Disks by host" tabIndex={scale === 'tiny' ? 0 : undefined}>
         {groups.map(({ host, zone, tiles }) => {
           const place = visibleText(zone === undefined ? host : `${host}, zone ${zone}`);
           return (
@@ -95,13 +95,11 @@ function Drive({ tile, scale }: { readonly tile: Tile; readonly scale: Scale }):
   const gauge = <Gauge percent={percent} />;
   return (
     <a
-      class={`drive ${condition}`}
       href={hrefOf('cluster/disks', { filter: name })}
-      aria-label={label}
-      title={label}
       // Nobody wants to press Tab for each of hundreds of disks.
       tabIndex={isBar && !needsAttention(tile) ? -1 : undefined}
     >
+      <span class={`drive ${condition}`} role="img" aria-label={label} title={label}>
       {isBar && (
         <>
           {gauge}
@@ -141,7 +139,7 @@ function Drive({ tile, scale }: { readonly tile: Tile; readonly scale: Scale }):
           </small>
         </>
       )}
-    </a>
+    </span></a>
   );
 }
 
