@@ -33,7 +33,12 @@ export function DiskPicture(props: {
           All disks
         </a>
       </div>
-      <div class={`shelves ${scale}`} role="group" aria-label="Disks by host" tabIndex={scale === 'tiny' ? 0 : undefined}>
+      <div
+        class={`shelves ${scale}`}
+        role="group"
+        aria-label="Disks by host"
+        tabIndex={scale === 'tiny' ? 0 : undefined}
+      >
         {groups.map(({ host, zone, tiles }) => {
           const place = visibleText(zone === undefined ? host : `${host}, zone ${zone}`);
           return (
@@ -100,46 +105,47 @@ function Drive({ tile, scale }: { readonly tile: Tile; readonly scale: Scale }):
       tabIndex={isBar && !needsAttention(tile) ? -1 : undefined}
     >
       <span class={`drive ${condition}`} role="img" aria-label={label} title={label}>
-      {isBar && (
-        <>
-          {gauge}
-          {condition !== 'good' && icon}
-        </>
-      )}
-      {scale === 'medium' && (
-        <>
-          <b>
-            {icon}
-            {name.replace(/^Node /, '').replace(/^Database /, 'DB ')}
-          </b>
-          <small>{[state === 'up' ? [] : state, shortFill].flat().join(' ') || 'unknown'}</small>
-          {gauge}
-        </>
-      )}
-      {scale === 'large' && (
-        <>
-          <span class="ends">
-            <b class="clip">
-              <Name text={[name, ...sharers.map((one) => one.replace('Database', 'DB'))].join(' + ')} />
-            </b>
-            <span class="state">
+        {isBar && (
+          <>
+            {gauge}
+            {condition !== 'good' && icon}
+          </>
+        )}
+        {scale === 'medium' && (
+          <>
+            <b>
               {icon}
-              {state}
+              {name.replace(/^Node /, '').replace(/^Database /, 'DB ')}
+            </b>
+            <small>{[state === 'up' ? [] : state, shortFill].flat().join(' ') || 'unknown'}</small>
+            {gauge}
+          </>
+        )}
+        {scale === 'large' && (
+          <>
+            <span class="ends">
+              <b class="clip">
+                <Name text={[name, ...sharers.map((one) => one.replace('Database', 'DB'))].join(' + ')} />
+              </b>
+              <span class="state">
+                {icon}
+                {state}
+              </span>
             </span>
-          </span>
-          {path !== undefined && (
-            <small class="clip mount-point">
-              <Name text={path.replace(/(?<=.)(?:\/\.s3d\.sys)?(?:\/shards)?\/*$/, '')} />
+            {path !== undefined && (
+              <small class="clip mount-point">
+                <Name text={path.replace(/(?<=.)(?:\/\.s3d\.sys)?(?:\/shards)?\/*$/, '')} />
+              </small>
+            )}
+            {gauge}
+            <small class="ends">
+              <span>{spaceOf(tile) ?? 'Fill unknown'}</span>
+              {percent !== undefined && <b>{percent}%</b>}
             </small>
-          )}
-          {gauge}
-          <small class="ends">
-            <span>{spaceOf(tile) ?? 'Fill unknown'}</span>
-            {percent !== undefined && <b>{percent}%</b>}
-          </small>
-        </>
-      )}
-    </span></a>
+          </>
+        )}
+      </span>
+    </a>
   );
 }
 
