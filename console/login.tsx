@@ -70,8 +70,9 @@ export function Login({ error, notice, onSession }: LoginProps): VNode {
           <summary>Where do I find my first key?</summary>
           <p class="quiet">
             In the store's config file, under <code>[[auth]]</code>. After <code>s3d init</code>, that is{' '}
-            <code>config/server.toml</code>. In the store's folder, <code>s3d env</code> prints it too. If
-            somebody else runs the store, ask them for a key or a password.
+            <code>config/server.toml</code>. In the store's folder, <code>s3d env</code> prints it too. With{' '}
+            <code>s3d server</code>, enter <code>MINIO_ROOT_USER</code> and <code>MINIO_ROOT_PASSWORD</code>{' '}
+            here. If somebody else runs the store, ask them for a key or a password.
           </p>
         </details>
       )}
