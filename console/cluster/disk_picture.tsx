@@ -134,7 +134,7 @@ function Drive({ tile, scale }: { readonly tile: Tile; readonly scale: Scale }):
             </span>
             {path !== undefined && (
               <small class="clip mount-point">
-                <Name text={path.replace(/(?<=.)(?:\/\.s3d\.sys)?(?:\/shards)?\/*$/, '')} />
+                <Name text={path.replace(/(?<=.)(?:\/\.s3d\.sys)?(?:\/shards)?\/?$/, '')} />
               </small>
             )}
             {gauge}

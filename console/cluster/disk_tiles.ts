@@ -123,14 +123,16 @@ function withSharedDisks(tiles: readonly Tile[]): Tile[] {
  */
 function holderOf({ path, size, state }: Tile, tiles: readonly Tile[]): Tile | undefined {
   if (path === undefined) return undefined;
-  const parentOf = (folder: string): string => folder.replace(/[^/]+\/*$/, '');
+  const namesOf = (folder: string): string[] => folder.split('/').filter((name) => name !== '');
+  const parentOf = (folder: string): string => namesOf(folder).slice(0, -1).join('/');
   const [only, another] = tiles.filter(
     (one) =>
       one.hasObjects &&
       one.size === size &&
       one.state === state &&
       one.path !== undefined &&
-      (parentOf(one.path) === parentOf(path) || path.startsWith(one.path.replace(/\/*$/, '/'))),
+      (parentOf(one.path) === parentOf(path) ||
+        namesOf(one.path).every((name, at) => name === namesOf(path)[at])),
   );
   return another === undefined ? only : undefined;
 }
