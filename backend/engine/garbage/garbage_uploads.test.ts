@@ -9,9 +9,12 @@ import {
 } from '../../../tests/contract/requests.ts';
 import { isEssential } from '../../../s3db/database.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
+import type { EngineContext } from '../context.ts';
 import type { Engine } from '../engine.ts';
 import { deletedPrefix } from '../rows/row_keys.ts';
 import { stateKey } from '../../state/keys.ts';
+import { uploadCleanups } from '../rows/upload_rows.ts';
+import { CleanupPass } from './garbage_uploads.ts';
 import { openFixture, type Fixture } from '../testing/fixture.ts';
 
 const minuteMs = 60_000;
@@ -44,6 +47,22 @@ it('frees the parts that the object does not use, and no others', async () => {
   await collect();
   expect(fixture.data.live.size).toBe(1);
   expect((await get(engine, upload)).toString()).toBe('used');
+});
+
+it('cleans up many uploads in each step that the job is admitted to', async () => {
+  const bucket = await newBucket(engine);
+  for (let i = 0; i < 30; i++) {
+    const upload = await startUpload(engine, { bucket, key: `k${i}` });
+    await engine.completeMultipartUpload({ ...upload, parts: await uploadParts(engine, upload, ['used']) });
+  }
+  expect(await countRows('state', uploadCleanups.key)).toBe(30);
+  let stepsLeft = 2;
+  const run = { signal: new AbortController().signal, keep: () => Promise.resolve(stepsLeft-- > 0) };
+  // The objects use all their parts, so the pass needs only the state.
+  await new CleanupPass({ state: fixture.state } as unknown as EngineContext, run).run();
+  expect(await countRows('state', uploadCleanups.key)).toBe(0);
+  await collect();
+  expect(fixture.data.live.size).toBe(30);
 });
 
 it('frees no part because a row is missing in metadata that has failed its check', async () => {

@@ -1,3 +1,4 @@
+import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { essential, maxRowLocks, type Operation } from '../../../s3db/database.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import {
@@ -18,6 +19,11 @@ import { decodeContent, ownedParts } from '../rows/content_row.ts';
 import { uploadCleanups } from '../rows/upload_rows.ts';
 
 const rowsPerPage = 100;
+/**
+ * Beside clients, a job gets only a few steps a second. With one upload in each, clients could end uploads faster than they
+ * are cleaned up, and the collection of all other garbage waits for that.
+ */
+const uploadsPerStep = 25;
 const partsPerBatch = maxRowLocks;
 /** Time for which a repeated request gets the same response as the first one. */
 const completedMemoryMs = 60 * 60 * 1000;
@@ -38,20 +44,24 @@ export class CleanupPass {
   }
 
   async run(): Promise<void> {
-    await this.#eachRow(endedBuckets.key, async (key) => {
+    await this.#eachRow({ prefix: endedBuckets.key, perStep: 1 }, async (key) => {
       if (await this.#isAbsenceCertain()) await finishEndedBucket(this.#context, key);
     });
-    await this.#eachRow(uploadCleanups.key, (key, value) => this.#cleanUp(key, value));
+    await this.#eachRow({ prefix: uploadCleanups.key, perStep: uploadsPerStep }, (key, value) =>
+      this.#cleanUp(key, value),
+    );
   }
 
   async #eachRow(
-    prefix: Uint8Array,
+    { prefix, perStep }: { readonly prefix: Uint8Array; readonly perStep: number },
     visit: (key: Uint8Array, value: Uint8Array) => Promise<void>,
   ): Promise<void> {
     for await (const page of scanPages(this.#context.state, { table: 'state', prefix, limit: rowsPerPage })) {
-      for (const { key, value } of page.items) {
+      for (let at = 0; at < page.items.length; at += perStep) {
         if (this.#run.signal.aborted || !(await this.#run.keep())) return;
-        await visit(key, value);
+        await mapConcurrently(page.items.slice(at, at + perStep), perStep, ({ key, value }) =>
+          visit(key, value),
+        );
       }
     }
   }
