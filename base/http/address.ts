@@ -31,6 +31,16 @@ export function loopbackOf(host: string): string {
   return host === '::' ? '::1' : host;
 }
 
+/** Address to which an HTTP server is bound, and whether it uses TLS. */
+export interface Listener extends HostPort {
+  readonly isSecure: boolean;
+}
+
+/** Returns a URL that works on this machine, also for a listener on all addresses. */
+export function linkTo({ isSecure, host, port }: Listener): string {
+  return `${isSecure ? 'https' : 'http'}://${formatAddress({ host: loopbackOf(host), port })}`;
+}
+
 /** Returns the port of an HTTP or HTTPS URL, also if it is the scheme's default, which `URL` leaves out. */
 export function portOfUrl({ protocol, port }: URL): number {
   return Number(port || (protocol === 'https:' ? 443 : 80));

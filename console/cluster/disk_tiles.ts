@@ -77,7 +77,7 @@ function tileOf({ name, node, directory, path, state, isFaulty }: DiskRow, isFul
     sharers: [],
     size: directory?.size_bytes ?? null,
   };
-  // What a faulty disk reported last may be outdated.
+  // The last reported free space of a faulty disk may be stale, so it is shown as unknown.
   if (isFaulty)
     return { ...user, free: null, state, condition: ['suspect', 'opening'].includes(state) ? 'warn' : 'bad' };
   const known = { ...user, free: (node ?? directory)?.free_bytes ?? null };

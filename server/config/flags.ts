@@ -45,7 +45,7 @@ export const defaultConfigFile = 'config/server.toml';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
-/** What a terminal gets of the log: text without routine messages, all of it as text, or what a pipe gets. */
+/** Log format on a terminal. `brief` is text without routine messages, `text` has all messages, and `json` is the format of pipes. */
 export type TerminalLog = 'brief' | 'text' | 'json';
 
 /**

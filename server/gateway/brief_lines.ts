@@ -1,20 +1,10 @@
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { examine } from '../../admin/cluster/examination.ts';
-import { formatAddress, loopbackOf, type HostPort } from '../../base/http/address.ts';
+import { linkTo, loopbackOf, type Listener } from '../../base/http/address.ts';
 import { sleep } from '../../base/time/clock.ts';
 
 /** A new store compares its disks with the metadata first, and doesn't know until then what may fail. */
 const patience = { ms: 3000, pauseMs: 250 };
-
-/** A listener, by the host that it is bound to. */
-interface Listener extends HostPort {
-  readonly isSecure: boolean;
-}
-
-/** Returns a URL that works on this machine, also for a listener on all addresses. */
-export function linkTo({ isSecure, host, port }: Listener): string {
-  return `${isSecure ? 'https' : 'http'}://${formatAddress({ host: loopbackOf(host), port })}`;
-}
 
 /** Returns a line with a link, which also says if other machines can connect. */
 export function linkLine(

@@ -1,4 +1,4 @@
-/** What a process prints once its roles have started. */
+/** URL and startup messages of a process that is ready. */
 export interface Started {
   readonly url: string;
   /** The addresses and the layout, in the form that scripts search for. */

@@ -1,6 +1,6 @@
+import { linkTo } from '../../../base/http/address.ts';
 import type { PreparedStore } from '../../../provision/volumes/prepared_store.ts';
 import { adminAddress, adminUsesTls } from '../../../server/config/roles.ts';
-import { linkTo } from '../../../server/gateway/brief_lines.ts';
 import type { ProcessContext } from '../../../server/process/context.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { formatAddress, loopbackOf } from '../../../base/http/address.ts';
+import { linkTo, loopbackOf } from '../../../base/http/address.ts';
 import { authorityFileFor } from '../../../server/certificates/client_trust.ts';
 import { exportLine } from '../../../server/config/command_line.ts';
 import type { Config } from '../../../server/config/config.ts';
@@ -16,8 +16,7 @@ import { runningFlagsOf } from '../server_flags.ts';
 export async function env(call: Call): Promise<void> {
   const flags = runningFlagsOf(call);
   const config = await loadConfig(flags.configFile, flags);
-  const scheme = config.tls ? 'https' : 'http';
-  const url = `${scheme}://${formatAddress({ host: loopbackOf(config.host), port: config.port })}`;
+  const url = linkTo({ host: config.host, port: config.port, isSecure: config.tls });
   const groups = await clientVariables(config, url);
   const variables = Object.fromEntries(groups.flatMap((group) => Object.entries(group)));
   call.output.verbatim(variables, groups.map(exportLine).join('\n'));
@@ -34,9 +33,8 @@ async function clientVariables(config: Config, url: string): Promise<Record<stri
   if (auth === undefined)
     throw new UsageError(`${config.file}: auth: there is no access key; add an [[auth]]`);
   const authority = config.tls ? await authorityFileFor(config, loopbackOf(config.host)) : undefined;
-  const { host, port } = adminAddress(config);
   const isAdminSecure = adminUsesTls(config);
-  const adminUrl = `${isAdminSecure ? 'https' : 'http'}://${formatAddress({ host: loopbackOf(host), port })}`;
+  const adminUrl = linkTo({ ...adminAddress(config), isSecure: isAdminSecure });
   const ownAuthority = isAdminSecure ? { S3D_TLS_CA: join(config.cluster.certs_dir, 'ca.pem') } : {};
   return [
     { AWS_ACCESS_KEY_ID: auth.access_key_id, AWS_SECRET_ACCESS_KEY: auth.secret_access_key },

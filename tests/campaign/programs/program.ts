@@ -1,7 +1,7 @@
 import type { Random } from '../../sim/random.ts';
 import type { Store } from './store.ts';
 
-/** What a program gets to work with. */
+/** Resources that the campaign gives to one client program. */
 export interface Workplace {
   readonly store: Pick<Store, 'endpoint' | 'caller'>;
   /** An empty bucket of its own. */
