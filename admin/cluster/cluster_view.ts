@@ -22,8 +22,8 @@ export interface ClusterView {
   repair(): Promise<RepairView>;
   /** Reasons why requests can't be served now, one line each. Empty if they can. */
   obstacles(): Promise<readonly string[]>;
-  /** The obstacles that say that the clocks of the hosts differ. */
-  clockObstacles?(): readonly string[];
+  /** Asks the nodes for their time, and describes those whose clocks are behind this host's, one line each. */
+  earlierClocks?(): Promise<readonly string[]>;
   /** Further reasons why new objects can't be stored now, one line each. Everybody may read them. */
   writeObstacles(): Promise<readonly Problem[]>;
   /** Reasons why clients should use the paired site, although this one takes their writes. Everybody may read them. */

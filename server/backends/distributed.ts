@@ -323,7 +323,7 @@ export async function startDistributed(
         ? ["writes to the metadata database fail; see 's3d admin db status'"]
         : []),
     ],
-    clockObstacles: () => clockObstacles(skew.skewsMs),
+    earlierClocks: () => skew.findEarlierClocks(),
     obstacles: async () => {
       if (gate.passage === 'closed') return [gate.reason];
       const found = [...(await cluster.obstacles()), ...clockObstacles(skew.skewsMs)];

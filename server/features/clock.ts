@@ -86,6 +86,8 @@ async function requireConfirmable({ context, view }: Gateway, timeMs: number): P
       `this host's clock now shows ${isoTime(context.clock())}, not ${isoTime(timeMs)}; run the command again`,
     );
   }
-  const [disagreement] = view.clockObstacles?.() ?? [];
-  if (disagreement !== undefined) throw new ControlRefusedError('ClocksDiffer', disagreement);
+  // A time in the future can't be taken back, so one node that disagrees is enough.
+  const [disagreement] = (await view.earlierClocks?.()) ?? [];
+  if (disagreement !== undefined)
+    throw new ControlRefusedError('ClocksDiffer', `${disagreement}; set both by NTP, and try again`);
 }

@@ -1,5 +1,6 @@
 import { maxSkewMs } from '../../auth/authenticate.ts';
 import type { Logger } from '../../base/logger.ts';
+import { readableSeconds } from '../../base/text/durations.ts';
 import type { CallResponse, Handlers, Peer } from '../../transport/transport.ts';
 
 const method = 'clock';
@@ -70,11 +71,24 @@ export class SkewWatch {
     await Promise.all(peers.map((peer) => this.#checkPeer(peer)));
   }
 
+  /** Asks every peer now, and returns a line for each whose clock is behind this machine's by more than is normal. */
+  async findEarlierClocks(): Promise<string[]> {
+    const lines = await Promise.all(
+      this.#options.peers().map(async (peer) => {
+        const aheadMs = -((await this.#checkPeer(peer)) ?? 0);
+        if (aheadMs <= warnAboveMs) return [];
+        return [`this host's clock is ${readableSeconds(aheadMs / 1000)} ahead of that of ${peer.id}`];
+      }),
+    );
+    return lines.flat();
+  }
+
   close(): void {
     clearInterval(this.#timer);
   }
 
-  async #checkPeer(peer: Peer): Promise<void> {
+  /** Returns how far the peer's clock is ahead, or undefined if the peer doesn't answer. */
+  async #checkPeer(peer: Peer): Promise<number | undefined> {
     const { clock, logger } = this.#options;
     try {
       const skewMs = await measureSkew(peer, clock);
@@ -85,8 +99,10 @@ export class SkewWatch {
           'clocks are more than 5 s apart: set both by NTP',
         );
       }
+      return skewMs;
     } catch (error) {
       logger.debug({ peer: peer.id, err: error }, "the peer's clock could not be read");
+      return undefined;
     }
   }
 }

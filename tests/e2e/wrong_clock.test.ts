@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Cluster } from '../harness/cluster.ts';
+import { runS3d } from '../harness/run_s3d.ts';
 import { testKeys, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 
@@ -52,4 +53,19 @@ test('a gateway whose clock is off takes writes', async () => {
     await cluster.startNode(1, offBy(offsetMs));
     await putAndGet(1, `gateway-${offsetMs}`);
   }
+});
+
+test("a host whose clock is ten minutes ahead can't confirm its time", async () => {
+  const confirmAt = (id: number): ReturnType<typeof runS3d> => {
+    const url = cluster.nodes.get(id)?.url ?? '';
+    return runS3d(['admin', 'clock', 'confirm', '-yes', '-config', config.file, '-url', url]);
+  };
+  await cluster.nodes.get(1)?.kill('SIGTERM');
+  await cluster.startNode(1, offBy(hourMs / 6));
+  await putAndGet(1, 'ahead');
+
+  const refused = await confirmAt(1);
+  expect(refused.stderr).toMatch(/this host's clock is (?:10m|9m 59s) ahead of that of node-0/);
+  expect(refused.code).not.toBe(0);
+  expect(await confirmAt(0)).toMatchObject({ code: 0 });
 });
