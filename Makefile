@@ -68,8 +68,8 @@ test: $(WASM) ## unit, contract and simulator tests, without processes or socket
 	$(TEST_OPTIONS) S3D_TEST_QUICK=$(if $(ALL),,1) vitest run --project 'unit*'
 	$(if $(ALL),,@echo "Not run: the files in tests/runner/long_tests.ts; 'make test ALL=1' includes them.")
 
-integration: $(WASM) ## tests with sockets, processes and real timeouts; it skips a few until 'make clients' has run. ONLY=PATH selects
-	PATH="$(CURDIR)/artifacts/clients/venv/bin:$$PATH" $(TEST_OPTIONS) vitest run --project 'integration*' $(ONLY)
+integration: $(WASM) ## tests with sockets, processes and real timeouts; it skips a few until 'make clients' has run. ONLY=PATH, SLICE=gate or SLICE=processes selects
+	PATH="$(CURDIR)/artifacts/clients/venv/bin:$$PATH" $(TEST_OPTIONS) S3D_TEST_INTEGRATION_SLICE=$(SLICE) vitest run --project 'integration*' $(ONLY)
 
 e2e: $(WASM) ## real processes and real clients (aws-cli, boto3, AWS SDK, rclone); SLICE=NAME or ONLY=PATH selects, SHORT=1 runs some on one backend
 	$(TEST_OPTIONS) S3D_TEST_SLICE=$(SLICE) vitest run --config tests/e2e/vitest.config.ts $(ONLY)

@@ -3,7 +3,7 @@ import { defineConfig } from 'vitest/config';
 import { allowedSkips } from './tests/runner/allowed_skips.ts';
 import { FailedTests } from './tests/runner/failed_tests.ts';
 import { FileTimes } from './tests/runner/file_times.ts';
-import { longTests } from './tests/runner/long_tests.ts';
+import { integrationTestsOf, longTests } from './tests/runner/long_tests.ts';
 import { SkippedTests } from './tests/runner/skipped_tests.ts';
 import { filesOf, needsOwnWorker } from './tests/runner/tiers.ts';
 
@@ -39,10 +39,14 @@ const integration = {
 };
 
 const leftOut = process.env['S3D_TEST_QUICK'] === '1' ? longTests : [];
+const filesByTier = {
+  unit: filesOf('unit').filter((file) => !leftOut.includes(file)),
+  integration: integrationTestsOf(process.env['S3D_TEST_INTEGRATION_SLICE'] ?? ''),
+};
 
 /** Workers are reused where they can be, so that each loads and compiles the source once. */
 function projectsOf(tier: 'unit' | 'integration', options: object): { test: object }[] {
-  const files = filesOf(tier).filter((file) => !leftOut.includes(file));
+  const files = filesByTier[tier];
   return [
     { test: { ...options, name: tier, include: files.filter((f) => !needsOwnWorker(f)), isolate: false } },
     { test: { ...options, name: `${tier}-alone`, include: files.filter(needsOwnWorker) } },

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { isShortRun } from '../../base/testing/short_run.ts';
 import { s3dOutput } from '../harness/run_s3d.ts';
 import { unpack } from './archive.ts';
 import { nameOf, noise, text, unfinishedParts, Writer } from './contents.ts';
@@ -63,7 +64,11 @@ class OpenedStore<T extends ExpectedStore> {
   }
 }
 
-describe.each(await readdir(archives))('a store of format version %s', (version) => {
+const formatVersions = await readdir(archives);
+
+describe.each(formatVersions)('a store of format version %s', (version) => {
+  // A short run reads the stores of every version, but writes only to the oldest and the newest.
+  const isOnlyRead = isShortRun && ![1, Math.max(...formatVersions.map(Number))].includes(Number(version));
   // Version 4 changed only the filesystem backend, and version 7 only the distributed one.
   const hasCluster = version !== '4';
   describe.each([...(version === '7' ? [] : ['filesystem']), ...(hasCluster ? ['distributed'] : [])])(
@@ -114,6 +119,7 @@ describe.each(await readdir(archives))('a store of format version %s', (version)
         }
       });
 
+      if (isOnlyRead) return;
       it('takes writes, overwrites, deletions and the rest of an upload, and holds them after a restart', async () => {
         const contents = contentsOf(store.expected.seen);
         const writer = new Writer(store.running, contents);
@@ -209,6 +215,7 @@ describe.each(await readdir(archives))('a store of format version %s', (version)
       expect(await store.running.admin('GET', '/dialect')).toMatchObject({ dialect });
     });
 
+    if (isOnlyRead) return;
     it('takes writes, and is the same after a restart', async () => {
       const { bucket } = store.expected;
       const contents = contentsOf(await observe(store.running));
@@ -221,7 +228,7 @@ describe.each(await readdir(archives))('a store of format version %s', (version)
     });
   });
 
-  if (Number(version) < 7) return;
+  if (isOnlyRead || Number(version) < 7) return;
   it('is recovered whole from the archive on its disks', async () => {
     const store = await OpenedStore.open<CleanStore>(
       join(version, 'distributed.tar.zst'),

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { filesOfSlice, slices } from '../e2e/slices.ts';
-import { longTests } from './long_tests.ts';
+import { integrationTestsOf, longTests } from './long_tests.ts';
 import { filesOf, root } from './tiers.ts';
 
 describe('.ci/run --full', () => {
@@ -14,6 +14,11 @@ describe('.ci/run --full', () => {
     const names = [...stages().matchAll(/make e2e SLICE=(\S+)/g)].map(([, name]) => name!);
     expect(names.toSorted()).toEqual(Object.keys(slices).toSorted());
     expect(names.flatMap(filesOfSlice).toSorted()).toEqual(filesOf('e2e').toSorted());
+  });
+
+  it('runs each integration test in the gate or in a slice', () => {
+    const names = [...stages().matchAll(/make integration SLICE=(\S+)/g)].map(([, name]) => name!);
+    expect(names.flatMap(integrationTestsOf).toSorted()).toEqual(filesOf('integration').toSorted());
   });
 
   it('runs the long unit tests in the gate', () => {

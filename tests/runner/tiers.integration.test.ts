@@ -13,7 +13,8 @@ const targets = {
 };
 
 function output(program: string, args: readonly string[]): string {
-  return execFileSync(program, args, { cwd: root, encoding: 'utf8' });
+  const env = { ...process.env, S3D_TEST_INTEGRATION_SLICE: '' };
+  return execFileSync(program, args, { cwd: root, env, encoding: 'utf8' });
 }
 
 test('each test file runs in exactly one tier, which its path names', () => {
