@@ -2,6 +2,7 @@
 import { glob, readdir, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { completedUploads } from '../../../backend/engine/rows/upload_rows.ts';
+import { isArchiveKey } from '../../../backend/state/archive_ids.ts';
 import type { Table } from '../../../backend/state/global_state.ts';
 import { scanPages } from '../../../backend/state/state_rows.ts';
 import { unlessMissing } from '../../../base/system_errors.ts';
@@ -33,7 +34,7 @@ export interface Usage {
   readonly threads: number;
   /** Rows of the metadata, without the timed ones. */
   readonly rows: number;
-  /** Rows that s3d keeps for a time that no setting shortens: its history, and the results of recent uploads. */
+  /** Rows that s3d keeps for a time that no setting shortens: its history, recent uploads, and the archive's files. */
   readonly timedRows: number;
   /** Space of the database replicas. */
   readonly replicasMiB: number;
@@ -69,7 +70,7 @@ export async function countRows({ configFile }: Store): Promise<Record<string, n
     const request = { table, prefix: new Uint8Array(), limit: 1000 };
     for await (const { items } of scanPages(client, request, { deadlineMs: 60_000 })) {
       for (const { key, value } of items) {
-        const kind = table === 'state' ? kindOfState(Buffer.from(key).toString('latin1'), value) : table;
+        const kind = kindOfRow(table, { key, value });
         counts[kind] = (counts[kind] ?? 0) + 1;
       }
     }
@@ -77,7 +78,10 @@ export async function countRows({ configFile }: Store): Promise<Record<string, n
   return counts;
 }
 
-function kindOfState(key: string, value: Uint8Array): string {
+function kindOfRow(table: Table, { key: bytes, value }: { key: Uint8Array; value: Uint8Array }): string {
+  // The archive records its own files in the table of objects. `shardsMiB` has their space.
+  if (table !== 'state') return isArchiveKey(table, bytes) ? 'timed' : table;
+  const key = Buffer.from(bytes).toString('latin1');
   const isRecentUpload =
     key.startsWith('engine:upload-completed:') &&
     Date.now() - completedUploads.decode(value).lastModifiedMs < uploadResultMs;
