@@ -57,7 +57,7 @@ test('a gateway whose clock is off takes writes', async () => {
 
 test("a host whose clock is ten minutes ahead can't confirm its time", async () => {
   const confirmAt = (id: number): ReturnType<typeof runS3d> => {
-    const url = cluster.nodes.get(id)?.url ?? '';
+    const url = `https://127.0.0.1:${Number(new URL(cluster.nodes.get(id)?.url ?? '').port) + 1000}`;
     return runS3d(['admin', 'clock', 'confirm', '-yes', '-config', config.file, '-url', url]);
   };
   await cluster.nodes.get(1)?.kill('SIGTERM');
