@@ -2,6 +2,8 @@ import type { Command } from '../../cli/command.ts';
 import type { Flag } from '../../cli/syntax.ts';
 import { accessFlags, olderAdminCommand, placeFlags } from '../shared_flags.ts';
 
+const refusedWhileHalted = "It is refused while deletion is halted; 's3d admin audit status' says why.";
+
 const sets: Command['load'] = () => import('./sets.ts').then(({ changeSet }) => changeSet);
 const address: Flag = { value: 'HOST:PORT', required: true, help: 'where the other hosts reach the node' };
 
@@ -46,6 +48,7 @@ export const nodeCommands: readonly Command[] = [
     name: 'admin node remove',
     args: 'N',
     summary: 'move all shards off a node, then forget it',
+    details: refusedWhileHalted,
     flags: { wait: { help: 'show the progress until the node is removed' } },
     load: () => import('./nodes.ts').then(({ remove }) => remove),
   },
@@ -104,6 +107,7 @@ export const nodeCommands: readonly Command[] = [
     name: 'admin set remove',
     args: 'S',
     summary: 'remove all nodes of an erasure set',
+    details: refusedWhileHalted,
     shared: accessFlags,
     load: sets,
   },
