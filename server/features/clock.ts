@@ -15,9 +15,9 @@ type Gateway = FeatureGateway<undefined>;
 const lagsMs = { suggestion: 3_600_000, warning: 24 * 3_600_000 };
 /** Time that a person has to answer. It also ends an offer that a killed command has left behind. */
 const answerMs = 600_000;
-/** A gateway learns the new time from its own replica, which it avoids for a second after a failed write. */
-const maxAttempts = 20;
-const pauseMs = 250;
+/** After a small jump no request ID expires, so a gateway learns the new time only when it next asks, within ten seconds. */
+const maxAttempts = 32;
+const pauseMs = 500;
 const remedy = "if this host's clock is right, run 's3d admin clock confirm' there; otherwise correct it";
 
 /** Shows how far the store's own time is behind, and lets somebody on the host end that. */

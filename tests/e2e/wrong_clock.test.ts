@@ -67,5 +67,6 @@ test("a host whose clock is ten minutes ahead can't confirm its time", async () 
   const refused = await confirmAt(1);
   expect(refused.stderr).toMatch(/this host's clock is (?:10m|9m 59s) ahead of that of node-0/);
   expect(refused.code).not.toBe(0);
-  expect(await confirmAt(0)).toMatchObject({ code: 0 });
+  const confirmed = await confirmAt(0);
+  expect(confirmed, confirmed.stderr).toMatchObject({ code: 0 });
 });
