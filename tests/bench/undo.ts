@@ -76,6 +76,8 @@ async function writtenBy({ pids }: Opened, work: () => Promise<unknown>): Promis
 
 async function copy(): Promise<void> {
   await using store = await open(startS3d(mode));
+  // A minute after its start, a store writes its ballast of 64 MiB, which must not count.
+  const settled = sleep(65_000);
   const piece = randomBytes(mib);
   const Body = Readable.from(Array.from({ length: 1024 }, () => piece));
   await store.s3.send(new sdk.PutObjectCommand({ Bucket, Key: 'a', Body, ContentLength: 1024 * mib }));
@@ -94,6 +96,7 @@ async function copy(): Promise<void> {
       store.s3.send(new sdk.RenameObjectCommand({ Bucket, Key: 'd', RenameSource: `${Bucket}/a` })),
     'aws s3 cp, in 128 parts': () => store.cli('cp', '--quiet', `s3://${Bucket}/parts`, `s3://${Bucket}/e`),
   };
+  await settled;
   print(`nothing: ${((await writtenBy(store, async () => undefined)) / 1024).toFixed(0)} KiB written`);
   for (const [name, work] of Object.entries(works)) {
     const bytes = await writtenBy(store, work);
