@@ -194,6 +194,28 @@ describe('an undo', () => {
     expect(await store.undo(youngerMs!)).toMatchObject({ counts: { restored: 1 } });
   });
 
+  it('names a moment that it accepts, also if a migrated object is older than its bucket', async () => {
+    const store = await openUndoStore();
+    const inOther = { bucket: 'moved', authorize };
+    const mtimeMs = store.pass(60_000);
+    await store.engine.createBucket({ bucket: 'moved', owner, region: 'eu-test-1' });
+    await store.engine.putObject({
+      ...{ ...inOther, key: 'a', owner, metadata, body: { stream: once(Buffer.from('old')) } },
+      foreign: { kind: 'import', versionId: 'null', mtimeMs },
+    });
+    store.pass();
+    await store.engine.deleteObject({ ...inOther, key: 'a' });
+    store.pass();
+    const preview = (toMs: number) => store.engine.undo.preview({ bucket: 'moved', toMs });
+
+    for (const toMs of [mtimeMs - 1000, mtimeMs + 1000]) {
+      expect(await preview(toMs)).toMatchObject({ counts: { restored: 0 }, youngerMs: mtimeMs + 30_000 });
+    }
+    await store.engine.undo.start({ bucket: 'moved', toMs: mtimeMs + 30_000 });
+    await store.engine.undo.runNow();
+    expect(await store.engine.undo.lastJob('moved')).toMatchObject({ counts: { restored: 1 } });
+  });
+
   it('can be cancelled, and no second one starts before that', async () => {
     const store = await deleted();
     const { undo } = store.engine;

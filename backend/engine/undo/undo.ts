@@ -115,7 +115,7 @@ export class Undo {
       const { order, source, newSettings, notes } = await resolveOrder(context, request);
       const endMs = context.monotonicMs() + previewMs;
       const preview = { isVersioned: newSettings?.has('versioning') === true };
-      let sum: Omit<UndoPage, 'after'> = {
+      let sum: Preview = {
         counts: noChanges,
         examples: [],
         problems: [],
@@ -124,6 +124,8 @@ export class Undo {
       // The bucket's own creation is the first thing that came after the moment.
       const { createdMs } = source.bucket;
       if (newSettings !== undefined && order.toMs < createdMs) sum = { ...sum, youngerMs: createdMs };
+      const startable = (found: Preview): Preview =>
+        order.toMs < createdMs ? beforeBucket(found, createdMs) : found;
       const about = { createsBucket: newSettings !== undefined, notes };
       for await (const page of undoPages(context, { order, after: request.after, preview })) {
         if (page.obstacle !== undefined) throw page.obstacle;
@@ -134,9 +136,9 @@ export class Undo {
           youngerMs: Math.max(sum.youngerMs ?? 0, page.youngerMs ?? 0) || undefined,
         };
         if (context.monotonicMs() > endMs && page.after !== request.after)
-          return { ...sum, ...about, next: page.after };
+          return { ...startable(sum), ...about, next: page.after };
       }
-      return { ...sum, ...about, next: undefined };
+      return { ...startable(sum), ...about, next: undefined };
     });
   }
 
@@ -229,4 +231,18 @@ export class Undo {
   #run<T>(work: () => Promise<T>): Promise<T> {
     return translateErrors(this.#context, work);
   }
+}
+
+type Preview = Omit<UndoPage, 'after'>;
+
+/**
+ * Returns the preview of a moment before the bucket was made, to which no undo can start. Migrated objects keep their times, so
+ * they can be older than their bucket.
+ */
+function beforeBucket({ counts, youngerMs }: Preview, createdMs: number): Preview {
+  const isAnyKept = youngerMs !== undefined || Object.values(counts).some((count) => count > 0);
+  return {
+    ...{ counts: noChanges, examples: [], problems: [] },
+    youngerMs: isAnyKept ? Math.max(youngerMs ?? 0, createdMs) : undefined,
+  };
 }
