@@ -136,17 +136,15 @@ export class Logins {
 
   async #byPassword(body: z.output<typeof passwordLogin>): Promise<Login> {
     const { user_name: name, account_id: accountId, password, new_password: next } = body;
-    const { directory, temporary } = this.#options;
+    const { directory, temporary, rootUser } = this.#options;
     const named =
       accountId === undefined
         ? await directory.usersNamed(name)
         : [await directory.find({ kind: 'user', accountId, name })];
     const [only, ...others] = named.filter((user) => user?.loginProfile !== undefined);
-    if (
-      only === undefined &&
-      named.some((user) => user?.keys.some((key) => key.accessKeyId === name) === true)
-    )
-      return this.#byKeyAsPassword(body);
+    const isKeyId =
+      name === rootUser || named.some((user) => user?.keys.some((key) => key.accessKeyId === name) === true);
+    if (only === undefined && isKeyId) return this.#byKeyAsPassword(body);
     let user = await this.checkPassword(others.length === 0 ? only : undefined, { password, name });
     if (user.loginProfile?.mustChange === true) {
       if (next === undefined)

@@ -13,7 +13,7 @@ import { FolderServer, rootKey } from '../../harness/folder_server.ts';
 import { OidcProvider } from '../../harness/oidc_provider.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig } from '../../harness/test_config.ts';
-import { button, openBrowser, screenshot, signIn } from './browser.ts';
+import { button, fill, openBrowser, screenshot, signIn } from './browser.ts';
 
 const object = { Bucket: 'reports', Key: 'note.txt' };
 const name = '<img src=x onerror=alert(1)>';
@@ -218,4 +218,21 @@ test('the root user of s3d server sees its own name, and a key of a config file 
     await page.getByText(`User${shown}`, { exact: true }).waitFor();
     expect(await page.locator('.person bdi').textContent()).toBe(shown);
   }
+});
+
+test("the root user of s3d server can sign in by the tab 'Password'", async () => {
+  await using server = await FolderServer.create();
+  await server.start(['data', `--console-address=127.0.0.1:${server.port + 1}`]);
+  await page.context().clearCookies();
+  await page.goto(`http://127.0.0.1:${server.port + 1}/console/`);
+  await button(page, 'Password').click();
+  const submit = async (Password: string): Promise<void> => {
+    await fill(page, { 'User name': rootKey.accessKeyId, Password });
+    await button(page, 'Sign in').click();
+  };
+  await submit('not the password');
+  await page.getByText('the password is wrong').waitFor();
+  await submit(rootKey.secretAccessKey);
+  await button(page, 'Sign out').waitFor();
+  expect(await page.locator('.person bdi').textContent()).toBe(rootKey.accessKeyId);
 });
