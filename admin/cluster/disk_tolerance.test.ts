@@ -50,7 +50,10 @@ const archived = { archives: [{ kind: 'disks', state: 'current', spare: 4 }] };
 
 test.each([
   [{}, /1 without a stop, 2 without a loss.*archive on the disks, 4 could/],
-  [archived, /1 without a stop, 4 without a loss.*needs the config and cluster.secret.$/],
+  [
+    archived,
+    /1 without a stop, 4 without a loss.*needs the config and cluster.secret, or the root password of s3d server.$/,
+  ],
   [{ ...archived, recovery_files: 'complete' }, /4 without a loss.*last seconds.$/],
   [{ archives: [{ kind: 'disks', state: 'behind', spare: 4 }] }, /2 without a loss/],
   [{ archives: [{ kind: 'external', state: 'current', spare: 4 }] }, /2 without a loss/],

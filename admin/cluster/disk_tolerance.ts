@@ -41,7 +41,10 @@ export function disksMayFail(
   const { reads, writes, content } = found;
   const loss = Math.max(reads, Math.min(content, metadataTolerance(health, directories)));
   const ofWrites = writes < reads ? ` (${Math.max(writes, 0)} for writes)` : '';
-  const needs = health.recovery_files === 'complete' ? '' : ', and needs the config and cluster.secret';
+  const needs =
+    health.recovery_files === 'complete'
+      ? ''
+      : ', and needs the config and cluster.secret, or the root password of s3d server';
   const text = [
     `Disks that may fail now: ${reads} without a stop${ofWrites}, ${loss} without a loss.`,
     ...(loss > reads ? [`After a stop, s3d recover brings back all but the last seconds${needs}.`] : []),

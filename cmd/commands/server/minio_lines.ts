@@ -9,13 +9,13 @@ import type { ProcessContext } from '../../../server/process/context.ts';
  */
 export function announceAsMinio(
   { config, logger }: ProcessContext,
-  { disks, isFounding }: PreparedStore,
+  { disks, joining, isFounding }: PreparedStore,
 ): string[] {
   const online = disks.filter(({ state }) => isFounding || state === 'used').length;
   const consoleUrl = linkTo({ ...adminAddress(config), isSecure: adminUsesTls(config) });
   const lines = [
     's3d, in place of MinIO Object Storage Server',
-    `Status:         ${online} Online, ${disks.length - online} Offline. These are this host's disks.`,
+    `Status:         ${online + joining.length} Online, ${disks.length - online} Offline. These are this host's disks.`,
     `API: ${linkTo({ host: config.host, port: config.port, isSecure: config.tls })}`,
     `WebUI: ${consoleUrl}`,
     `Console: ${consoleUrl}`,

@@ -32,7 +32,8 @@ test("starts with MinIO's line, keeps its secrets sealed, and changes its passwo
     TMPDIR: server.path('data'),
     PORT: '1',
   };
-  const printed = await server.start(line, { MINIO_SCANNER_SPEED: 'slow' });
+  const printed = await server.start(line, { MINIO_SCANNER_SPEED: 'slow', MINIO_UPDATE: 'off' });
+  expect(printed).not.toContain('MINIO_UPDATE');
   expect(printed).toMatch(/MINIO_SCANNER_SPEED has no effect: s3d has \[scrub\][^]*plain HTTP/);
   expect(printed).not.toContain(rootKey.secretAccessKey);
   const s3 = server.client(rootKey, 'eu-west-3');

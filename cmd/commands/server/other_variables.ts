@@ -113,7 +113,8 @@ export function otherVariables(unread: readonly Given[]): string[] {
       refusals.push(`${name} is set, but 's3d server' writes its own config; S3D_EXTRA_CONFIG adds to that`);
     else if (flagTable.some(({ env }) => name === `S3D_${env}`))
       notices.push(`${name} has no effect on 's3d server'`);
-    if (!name.startsWith('MINIO_')) continue;
+    // Many setups turn MinIO's search for updates off, and s3d has none.
+    if (!name.startsWith('MINIO_') || (name === 'MINIO_UPDATE' && isOff(value))) continue;
     const rule = rules.find((one) => one.name.test(name.slice('MINIO_'.length)));
     if (rule?.protects?.(value) === true && !isTurnedOff(name, unread))
       refusals.push(
