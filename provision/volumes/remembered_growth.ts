@@ -1,12 +1,24 @@
-/** Lets the host remember that a store has grown. A copy of its first disks from before that shows no sign of the others. */
+/**
+ * Lets the host remember that a store has grown. The line may still name only the first disks, and neither an older copy of
+ * them nor an empty replacement shows a sign of the others.
+ */
 import { z } from 'zod';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { shellQuote } from '../../base/text/shell_quote.ts';
 import { HostMemory } from '../../server/disks/mounts/host_memory.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { Reporter } from '../reporter.ts';
+import { surveyDisks } from './survey.ts';
 
-const recordSchema = z.object({ version: z.literal(1), clusterId: z.string(), line: z.string() });
+const recordSchema = z.object({
+  version: z.literal(1),
+  clusterId: z.string(),
+  line: z.string(),
+  /** Releases before 0.24 omit them. */
+  paths: z.array(z.string()).default([]),
+});
+
+type GrowthRecord = z.output<typeof recordSchema> & { readonly file: string };
 
 interface Grown {
   readonly clusterId: string;
@@ -24,7 +36,7 @@ export function rememberGrowth({
   paths,
   line,
 }: Grown & { readonly line: string }): Promise<string | undefined> {
-  const records = new Map(paths.map((path) => [path, { clusterId, line }]));
+  const records = new Map(paths.map((path) => [path, { clusterId, line, paths }]));
   return new HostMemory(process.env, 'grown').write(records, paths);
 }
 
@@ -36,17 +48,45 @@ export async function refuseFromBeforeGrowth(
   { clusterId, paths }: Grown,
   say: Reporter['note'],
 ): Promise<void> {
+  const found = (await recordsOf(paths, say)).filter((record) => record.clusterId === clusterId);
+  if (found[0] === undefined) return;
+  throw new UsageError(
+    `${paths.join(', ')} ${paths.length === 1 ? 'is a copy' : 'are copies'} from before the store grew, and nothing was changed; mount all its disks, and name them on the line: ${found[0].line}. Only if you give all later changes up, run: ${removalOf(found)}`,
+  );
+}
+
+/**
+ * Takes the folders of a line that has no store.
+ * @throws UsageError if one of them was a disk of a store that still lives on other disks of this host
+ */
+export async function refuseLostFirstDisks(paths: readonly string[], say: Reporter['note']): Promise<void> {
+  const found = await recordsOf(paths, say);
+  for (const { clusterId, paths: all } of found) {
+    const others = await surveyDisks(all.filter((path) => !paths.includes(path)));
+    const living = others.flatMap(({ path, member }) => (member?.clusterId === clusterId ? path : []));
+    // The record of a removed disk stays, but those of the other disks no longer name it.
+    const [current] = (await recordsOf(living, say)).filter(
+      (record) => record.clusterId === clusterId && record.paths.some((path) => paths.includes(path)),
+    );
+    if (current === undefined) continue;
+    throw new UsageError(
+      `no new store is made in ${paths.join(', ')}, because the store that was there still has its data on ${living.join(', ')}; name all its disks on the line, also an empty one: ${current.line}. To make a separate store anyway, run: ${removalOf(found)}`,
+    );
+  }
+}
+
+async function recordsOf(paths: readonly string[], say: Reporter['note']): Promise<GrowthRecord[]> {
   const memory = new HostMemory(process.env, 'grown');
   const records = await Promise.all(paths.map((path) => memory.read(path))).catch((error: unknown) => {
     say(`warning: can't tell whether this store has had more disks: ${messageOf(error)}`);
     return [];
   });
-  const found = records.flat().flatMap(({ file, fields }) => {
+  return records.flat().flatMap(({ file, fields }) => {
     const { data } = recordSchema.safeParse(fields);
-    return data?.clusterId === clusterId ? { file, line: data.line } : [];
+    return data === undefined ? [] : { ...data, file };
   });
-  if (found[0] === undefined) return;
-  throw new UsageError(
-    `${paths.join(', ')} ${paths.length === 1 ? 'is a copy' : 'are copies'} from before the store grew, and nothing was changed; mount all its disks, and name them on the line: ${found[0].line}. Only if you give all later changes up, run: rm ${found.map(({ file }) => shellQuote(file)).join(' ')}`,
-  );
+}
+
+function removalOf(records: readonly GrowthRecord[]): string {
+  return `rm ${records.map(({ file }) => shellQuote(file)).join(' ')}`;
 }

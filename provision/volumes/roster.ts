@@ -82,6 +82,24 @@ export function rosterOf(
   };
 }
 
+/** Returns a note for `health` if the line names so few of the disks that the store could outlive all of them. */
+export function shortLineNotes(
+  disks: readonly Pick<Disk, 'path'>[],
+  line: readonly string[],
+): { problem: string; remedy: string }[] {
+  const { named = [], others = [] } = Object.groupBy(
+    disks.map(({ path }) => path),
+    (path) => (line.includes(path) ? 'named' : 'others'),
+  );
+  if (named.length > others.length) return [];
+  return [
+    {
+      problem: `the command line names only ${named.join(', ')}, so a start can't find the store if ${named.length === 1 ? 'that disk is' : 'those disks are'} lost`,
+      remedy: `add the other disks to the line: ${others.map(shellQuote).join(' ')}`,
+    },
+  ];
+}
+
 /** Returns the folder of each of `ids`, as far as there are folders. */
 function placeMembers(
   found: readonly Disk[],

@@ -23,3 +23,32 @@ test('a first disk from before the store grew is refused, also if the line names
   await server.start(['d1']);
   expect((await server.client().listBuckets()).Buckets).toMatchObject([{ Name: 'early' }]);
 });
+
+test('no new store is made on an empty first disk while the added disks have the data', async () => {
+  await using server = await FolderServer.create();
+  server.env = { ...server.env, XDG_STATE_HOME: server.path('state'), S3D_ALLOW_SYSTEM_DISK: 'on' };
+  const all = ['d1', 'd2', 'd3', 'd4'];
+  await server.start(['d1']);
+  await server.client().createBucket({ Bucket: 'early' });
+  for (const name of all.slice(1)) await mkdir(server.path(name));
+  expect(await server.run(['disk', 'add', ...all.slice(1)])).toMatchObject({ code: 0 });
+  await server.start(['d1']);
+  const health = () => server.run(['admin', 'health']);
+  expect((await health()).stdout).toContain(`add the other disks to the line: ${server.path('d2')} `);
+  await expect.poll(health, { timeout: 200_000, interval: 3000 }).toMatchObject({ code: 0 });
+  await server.stop();
+  await rm(server.path('d1'), { recursive: true });
+  await mkdir(server.path('d1'));
+
+  const { stderr } = await server.refused(['d1']);
+  expect(stderr).toContain(`also an empty one: ${all.map((name) => server.path(name)).join(' ')}.`);
+  expect(globSync(server.path('d1/{*,.*}'))).toEqual([]);
+  await server.start(all);
+  expect((await server.client().listBuckets()).Buckets).toMatchObject([{ Name: 'early' }]);
+  expect((await health()).stdout).not.toContain('add the other disks');
+
+  await server.stop();
+  for (const file of /run: rm (.*)/.exec(stderr)![1]!.split(' ')) await rm(file);
+  await server.start(['d1']);
+  expect((await server.client().listBuckets()).Buckets ?? []).toEqual([]);
+}, 400_000);

@@ -5,6 +5,7 @@ import { blamingExtraFile, runFiles } from '../../../provision/volumes/generated
 import { Keeper } from '../../../provision/volumes/keeper.ts';
 import type { PreparedStore } from '../../../provision/volumes/prepared_store.ts';
 import { renewCertificates } from '../../../provision/volumes/renewal.ts';
+import { shortLineNotes } from '../../../provision/volumes/roster.ts';
 import { RunFolder } from '../../../provision/volumes/run_folder.ts';
 import { processMark, runNames } from '../../../provision/volumes/running.ts';
 import { confineTempFolder, prepareStore, writeDisks } from '../../../provision/volumes/start.ts';
@@ -118,7 +119,10 @@ async function run(
   const printAdvice = (text: string): void =>
     print(completeRecover(text, () => volumesText(settings.volumes)));
   return serve(flags, printAdvice, {
-    suggestions: async () => [...(await suggestions()), ...(store.keeper?.suggestions ?? [])],
+    suggestions: async () => [
+      ...(await suggestions()),
+      ...(store.keeper?.suggestions ?? shortLineNotes([...store.disks, ...store.joining], store.line)),
+    ],
     isConfigFound: true,
     hasFoundDisks: true,
     manager,
