@@ -79,6 +79,14 @@ it('does not advise deleting objects for the full disk of a database', () => {
 
 const failed = { role: 'node', id: 3, host: 'c', path: '/mnt/my disk', state: 'missing', reason: 'no mark' };
 
+it.each(['/mnt/b/.s3d.sys', '/mnt/b/.s3d.sys/db'])(
+  'advises to replace the folder of the line for %s',
+  (path) => {
+    const answer: object = { failed_disks: [{ ...failed, path }] };
+    expect(findingsOf(answer as Health)[0]?.remedy).toContain('run `s3d disk replace /mnt/b` on c');
+  },
+);
+
 it('names a failed disk instead of advising to start a process that runs', () => {
   const answer: object = {
     nodes: [node, { ...node, id: 4 }],

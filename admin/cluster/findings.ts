@@ -188,7 +188,9 @@ function withLastResort(error: Finding): Finding {
 function failedDiskFinding(fault: DiskFault, health: Health): Finding {
   const [disk] = fault;
   const { repair, failed_disks: all = [] } = health;
-  const command = `s3d disk replace ${shellQuote(replacedPath(disk, all))}`;
+  // The operator knows a disk of `s3d server` by the folder on its command line.
+  const path = replacedPath(disk, all).replace(/\/\.s3d\.sys(?:\/[^/]+)?$/, '');
+  const command = `s3d disk replace ${shellQuote(path)}`;
   // A command in single quotes is completed for this shell, which would be wrong for another host.
   const replace = isLoopback(disk.host) ? inText(command) : `\`${command}\``;
   const remedy =

@@ -59,7 +59,7 @@ export function usableCapacity(
     isUneven: share < evenShare,
     remedy:
       set.isBalanced === true
-        ? 'add capacity beside the nodes that are full first, or drain them; check weights that were set by hand'
+        ? 'add capacity beside the nodes that are full first, or drain them; if you have set weights, check them'
         : "once every process runs this version, 's3d admin node balance' fills the disks by their capacity",
   };
 }
