@@ -97,10 +97,10 @@ function isUsual({ usually }: Syntax): boolean {
   return usually === undefined;
 }
 
-/** Lists the commands whose tasks have a usual command. Their flags are left to their own help. */
+/** Lists the commands whose tasks have a usual command. */
 function otherWays(commands: readonly Syntax[]): string[] {
-  const lines = commands.flatMap(({ name, usually }) =>
-    usually === undefined ? [] : `  s3d ${name}`.padEnd(summaryColumn) + `usually: s3d ${usually}`,
+  const lines = commands.flatMap((command) =>
+    isUsual(command) ? [] : listed({ ...command, summary: `usually: s3d ${command.usually}` }),
   );
   return lines.length === 0 ? [] : ['', 'Other ways to do the same tasks:', ...lines];
 }

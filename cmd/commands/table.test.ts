@@ -11,7 +11,7 @@ test('the help of admin lists each of its commands once, under a heading', () =>
   const usages = lines.filter((line) => line.startsWith('  s3d ')).map((line) => line.trim().split('  ')[0]);
   expect(usages.sort()).toEqual(
     commandsBelow(commands, ['admin'])
-      .map((command) => (command.usually === undefined ? usageLine(command) : `s3d ${command.name}`))
+      .map((command) => usageLine(command))
       .sort(),
   );
 });
@@ -21,7 +21,7 @@ test('the help leads with one command for a task, and lists the other ways apart
     const [usual, other] = helpText(commands, words).split('Other ways to do the same tasks:');
     expect(usual).toContain('s3d admin db backup FILE');
     expect(usual).not.toMatch(/s3d admin db (restore|recover|archive)/);
-    expect(other).toMatch(/s3d admin db restore +usually: s3d recover\n/);
+    expect(other).toMatch(/s3d admin db restore \[FILE\|TARGET\].*\n +usually: s3d recover\n/);
   }
   expect(helpText(commands, ['admin', 'db', 'restore'])).toMatch(
     /usual command for this\s+task\s+is\s+'s3d recover'/,
