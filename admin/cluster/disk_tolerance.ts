@@ -64,6 +64,18 @@ export function hasSpareReplicas({ protection, replication = [] }: Members): boo
   return spare <= 0 || replication.filter(({ up, role }) => up && role !== 'learner').length > 2 * spare;
 }
 
+/** Returns whether a working node or replica has yet to record which file system it is on. */
+export function hasUnmeasuredDisks(
+  { nodes = [], replication = [] }: Members,
+  directories: readonly DirectoryView[],
+): boolean {
+  const isUp = ({ role, id }: DirectoryView): boolean =>
+    role === 'node'
+      ? nodes.some((node) => node.id === id && node.state === 'up')
+      : replication.some((replica) => replica.id === id && replica.up);
+  return directories.some((one) => one.device === undefined && isUp(one));
+}
+
 /** Returns how many disks may fail with a recent copy of the metadata left. */
 function metadataTolerance(
   { protection, archives = [], nodes = [], replication = [] }: Omit<Health, 'status'>,

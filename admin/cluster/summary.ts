@@ -1,7 +1,7 @@
 import { counted } from '../../base/text/counted.ts';
 import type { Health, MayFailAnswer } from './api.ts';
 import type { DirectoryView } from './cluster_view.ts';
-import { diskTolerance, hasSpareReplicas } from './disk_tolerance.ts';
+import { diskTolerance, hasSpareReplicas, hasUnmeasuredDisks } from './disk_tolerance.ts';
 import { holdsShards } from './failed_disks.ts';
 
 /** Returns a line such as "3 of 4 disks online. Reads and writes work. No further disk may fail." */
@@ -59,6 +59,7 @@ function tolerance(
     return [`No ${further}disk may fail${disks?.reason ?? ''}.`];
   if (unknown !== undefined || repair === null || repair?.comparing !== undefined) return notKnown;
   if (health.replication !== undefined && !hasSpareReplicas(health)) return notKnown;
+  if (hasUnmeasuredDisks(health, directories)) return notKnown;
   // Without the disks of all members, it is unknown which of them fail together.
   const alternatives = (figures: MayFailAnswer, diskCount: number | undefined): string => {
     const { nodes: node, databases: database, hosts: host, racks: rack, zones: zone } = figures;

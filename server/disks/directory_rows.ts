@@ -124,7 +124,10 @@ export function viewDirectories({ state, disks }: Sources): () => Promise<readon
   let known: readonly DirectoryView[] = disks.directories.map(placeOf);
   return reusedFor(keptMs, async () => {
     try {
-      known = await readDirectories(state);
+      const rows = await readDirectories(state);
+      // Right after the first start, the rows of this process are still being written.
+      const pending = disks.directories.filter((own) => !rows.some((row) => isSame(row, own)));
+      known = [...rows, ...pending.map(placeOf)];
     } catch (error) {
       // The obstacles of `/health` report a database that is away.
       if (!(error instanceof UnavailableError)) throw error;

@@ -1,4 +1,5 @@
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
+import { hasUnmeasuredDisks } from '../../admin/cluster/disk_tolerance.ts';
 import { examine } from '../../admin/cluster/examination.ts';
 import { linkTo, loopbackOf, type Listener } from '../../base/http/address.ts';
 import { sleep } from '../../base/time/clock.ts';
@@ -20,10 +21,11 @@ export function linkLine(
 export async function healthLine(view: ClusterView): Promise<string> {
   const endMs = performance.now() + patience.ms;
   for (;;) {
-    const { verdict, summary = '' } = (await examine(view)).health;
-    if (verdict === 'good') return summary;
-    if (verdict === 'bad' || performance.now() >= endMs)
-      return `${summary} 's3d admin health' says what needs attention.`;
+    const { health, directories } = await examine(view);
+    const { verdict, summary = '' } = health;
+    const isLate = performance.now() >= endMs;
+    if (verdict === 'good' && (isLate || !hasUnmeasuredDisks(health, directories))) return summary;
+    if (verdict === 'bad' || isLate) return `${summary} 's3d admin health' says what needs attention.`;
     await sleep(patience.pauseMs);
   }
 }

@@ -270,6 +270,14 @@ test.each([
   expect((await describeFindings(view)).summary).toBe(summary);
 });
 
+test('no node may fail before it is known which nodes share a disk', async () => {
+  const { view } = storeOf('aaaa');
+  const unmeasured = (await view.directories!()).map((one) => ({ ...one, device: undefined }));
+  expect((await describeFindings({ ...view, directories: async () => unmeasured })).summary).toBe(
+    '4 of 4 disks online. Reads and writes work. Whether a disk may fail is not known yet.',
+  );
+});
+
 test('deleted objects do not count for a failed disk', async () => {
   const { state, nodes, view, fill } = storeOf();
   await fill(5);

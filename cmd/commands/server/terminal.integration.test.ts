@@ -7,6 +7,8 @@ import { binary } from '../../../tests/harness/server_process.ts';
 
 const patience = { timeout: 100_000, interval: 200 };
 const credentials = { ...rootKey, secretAccessKey: 'a password that is long enough' };
+const settled =
+  '4 of 4 disks online. Reads and writes work. No disk may fail; 4 nodes share one file system, and fail together.';
 
 /** Runs `s3d server` on a pseudo-terminal of util-linux's `script`, until it is ready. */
 async function startOnTerminal(server: FolderServer, args: string) {
@@ -38,10 +40,12 @@ test('a terminal gets a few lines, with the sentence of health, and a log in tex
   await using terminal = await startOnTerminal(server, `--address 127.0.0.1:${server.port} 'd{1...4}'`);
   const lines = terminal.screen().trimEnd().split('\n');
   expect(lines.length, terminal.screen()).toBeLessThanOrEqual(12);
-  expect(terminal.screen()).not.toMatch(/^\{|cannot connect|may be missing|nodes may fail/m);
-  const [summary = ''] = (await server.run(['admin', 'health'])).stdout.split('\n');
-  expect(summary).toContain('No disk may fail');
-  expect(terminal.screen()).toContain(summary);
+  expect(terminal.screen()).not.toMatch(/^\{|cannot connect|may be missing|nodes? (or|may fail)/m);
+  const summary = async () => (await server.run(['admin', 'health'])).stdout.split('\n')[0];
+  await expect.poll(summary, patience).toBe(settled);
+  // The start waits only a few seconds for the facts, and says so if a slow machine doesn't have them by then.
+  const printed = lines.find((line) => line.includes(' online. '));
+  if (printed !== settled) expect(printed).toMatch(/is not known yet|says what needs attention/);
   const link = /^console +(\S+)/m.exec(terminal.screen())?.[1] ?? '';
   expect((await fetch(link)).status).toBe(200);
 
