@@ -22,6 +22,7 @@ const mountInfo = '/proc/self/mountinfo';
 const fstab = '/etc/fstab';
 const unitFolders = ['/etc/systemd/system', '/run/systemd/system', '/run/systemd/generator'];
 const selfBinding = /\b(?:r?bind|btrfs|subvol)\b/;
+const localTypes = new Set(['ext2', 'ext3', 'ext4', 'xfs', 'btrfs', 'zfs', 'f2fs', 'bcachefs', 'virtiofs']);
 const closed = ['EACCES', 'EPERM', 'ENOTDIR', 'EISDIR', 'ELOOP'];
 
 export function isBelow(path: string, point: string): boolean {
@@ -46,6 +47,13 @@ export async function readPointsOf(device: number): Promise<string[]> {
   const name = deviceName(device);
   return fieldsOf(await readText(mountInfo)).flatMap(([, , one, , point = '']) =>
     one === name ? point : [],
+  );
+}
+
+/** Returns where local disks are mounted. It leaves out network file systems, because a call to one may never return. */
+export async function readLocalPoints(): Promise<string[]> {
+  return fieldsOf(await readText(mountInfo)).flatMap(([, , , , point = '', ...rest]) =>
+    localTypes.has(rest[rest.indexOf('-') + 1] ?? '') ? point : [],
   );
 }
 

@@ -1,6 +1,7 @@
 import { globSync } from 'node:fs';
 import { cp, mkdir, rm } from 'node:fs/promises';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { canMountDisks, Disk } from '../harness/disks.ts';
 import { FolderServer } from '../harness/folder_server.ts';
 
 test('a first disk from before the store grew is refused, also if the line names only that disk', async () => {
@@ -52,3 +53,35 @@ test('no new store is made on an empty first disk while the added disks have the
   await server.start(['d1']);
   expect((await server.client().listBuckets()).Buckets ?? []).toEqual([]);
 }, 400_000);
+
+test.skipIf(!canMountDisks)(
+  'a new container makes no store on an empty first disk while other mounts have the data (needs root)',
+  async () => {
+    const server = await FolderServer.create();
+    // These run in reverse order.
+    onTestFinished(() => server[Symbol.asyncDispose]());
+    for (const name of ['d2', 'm3']) {
+      const disk = await Disk.mount(server.path(name), 2 ** 31);
+      onTestFinished(() => disk.close());
+    }
+    onTestFinished(() => server.stop('SIGKILL'));
+    server.env = { ...server.env, XDG_STATE_HOME: server.path('state'), S3D_ALLOW_SYSTEM_DISK: 'on' };
+    const all = ['d1', 'd2', 'm3/d3'];
+    await mkdir(server.path('m3/d3'));
+    await server.start(['d1']);
+    await server.client().createBucket({ Bucket: 'early' });
+    await server.start(all);
+    await server.stop();
+    for (const name of ['state', 'd1']) await rm(server.path(name), { recursive: true });
+    await mkdir(server.path('d1'));
+
+    const { stderr } = await server.refused(['d1']);
+    const [first, ...others] = all.map((name) => server.path(name));
+    expect(stderr).toContain(`still has its data on ${others.join(', ')};`);
+    expect(stderr).toContain(`also an empty one: ${first} ${others.join(' ')}.`);
+    expect(globSync(server.path('d1/{*,.*}'))).toEqual([]);
+    await server.start(['separate']);
+    expect((await server.client().listBuckets()).Buckets ?? []).toEqual([]);
+  },
+  400_000,
+);
