@@ -130,7 +130,8 @@ interface JoinOptions {
 export async function joinCluster(options: JoinOptions): Promise<void> {
   const { self, driver, peers, signal, logger } = options;
   const header = Buffer.from(JSON.stringify({ ...memberToJson(self), commands: options.commands }));
-  let warnAtMs = 0;
+  // While a store grows, the others learn of a new replica a moment after it has started.
+  let warnAtMs = performance.now() + warnEveryMs;
   while (!signal.aborted) {
     if (driver.status().configuration.voters.includes(self.replicaId)) {
       logger.info({ slot: self.slot }, 'this replica is a voter now');

@@ -1,5 +1,6 @@
 import { withTimeout } from '../../../base/async/waiting.ts';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
+import { BackendError } from '../../errors.ts';
 import { Lease } from '../../jobs/lease.ts';
 import { disksRemote } from '../../remotes/remote.ts';
 import { stateKey } from '../../state/keys.ts';
@@ -169,8 +170,10 @@ export class Freeing {
     run.ended.then(
       () => logger.info({ bucket }, "MinIO's files are freed"),
       (error: unknown) => {
+        // A refusal is no fault, so its stack would only alarm.
+        const cause = error instanceof BackendError ? { error: error.message } : { err: error };
         if (this.#failures.get(bucket) !== String(error))
-          logger.warn({ err: error, bucket }, "MinIO's files are not freed");
+          logger.warn({ ...cause, bucket }, "MinIO's files are not freed");
         this.#failures.set(bucket, String(error));
       },
     );

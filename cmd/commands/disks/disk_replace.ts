@@ -1,5 +1,4 @@
 import { resolve } from 'node:path';
-import { withoutMajority } from '../../../admin/cluster/findings.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import type { Call } from '../../cli/call.ts';
 import type { Config } from '../../../server/config/config.ts';
@@ -39,7 +38,6 @@ export async function replaceDisk(call: Call): Promise<void> {
       : [
           "s3d uses the disk within seconds, without a restart, and fills it from the others; 's3d admin health' says when all is whole",
         ]),
-    ...(marked.some(({ role }) => role === 'db') ? [withoutMajority] : []),
   ]);
 }
 

@@ -9,9 +9,13 @@ import { AdminClient, change } from '../client/admin_client.ts';
 import { warnIfStopped } from '../maintenance/rebalance.ts';
 import { nodeStatus, stoppedText } from './node_status.ts';
 
+const noNodesText =
+  "this store keeps its objects in one folder, so it has no shard nodes; 's3d admin health' shows its state";
+
 export async function status(call: Call): Promise<void> {
   const answer = await (await AdminClient.open(call)).call('GET /nodes');
-  call.output.result(answer, nodeStatus(answer));
+  const isOneFolder = answer.nodes.length === 0 && answer.protection === undefined;
+  call.output.result(answer, isOneFolder ? [noNodesText] : nodeStatus(answer));
 }
 
 export function add(call: Call): Promise<void> {

@@ -38,6 +38,7 @@ test("starts with MinIO's line, keeps its secrets sealed, and changes its passwo
   expect(printed).not.toContain(rootKey.secretAccessKey);
   const s3 = server.client(rootKey, 'eu-west-3');
   await s3.createBucket({ Bucket: 'paris' });
+  expect((await server.run(['admin', 'node', 'status'])).stdout).toMatch(/^this store .* in one folder/);
   expect((await s3.getBucketLocation({ Bucket: 'paris' })).LocationConstraint ?? '').toBe('');
   await s3.putObject(encrypted);
   const url = `http://127.0.0.1:${server.port}/photos/cat`;
