@@ -1,7 +1,7 @@
 import { isTable } from '../../base/text/declaration_problems.ts';
 import { UsageError } from '../errors.ts';
 
-/** Expands ranges such as `node{0...4}` in a parsed config, before it is validated. docs/deploy/cluster.md has the rules. */
+/** Expands ranges such as `node{0...4}` in a parsed config, before it is validated. docs/reference/cli.md has the rules. */
 
 type Table = Readonly<Record<string, unknown>>;
 

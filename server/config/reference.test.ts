@@ -10,7 +10,7 @@ const introduction = `# Configuration
 
 \`s3d init\` writes a config, which is a TOML file. \`cluster.toml\`, in the repository and in the package, is an example for several hosts.
 Unknown keys are errors. Relative paths start at \`base_path\`, and a relative \`base_path\` at the working directory; \`~\` and variables aren't
-expanded. [Ranges](../deploy/cluster.md#ranges) such as \`node{0...4}\` shorten long lists.
+expanded. [Ranges](cli.md#ranges) such as \`node{0...4}\` shorten long lists.
 
 Keys marked *live* can be [changed without a restart](../operate/maintain.md#changing-settings).
 
