@@ -8,7 +8,7 @@ import { shellQuote } from '../../base/text/shell_quote.ts';
 import { HostMemory } from '../../server/disks/mounts/host_memory.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { Reporter } from '../reporter.ts';
-import { surveyDisks } from './survey.ts';
+import { surveyDisks, type Disk } from './survey.ts';
 
 const recordSchema = z.object({
   version: z.literal(1),
@@ -62,8 +62,8 @@ export async function refuseFromBeforeGrowth(
 export async function refuseLostFirstDisks(paths: readonly string[], say: Reporter['note']): Promise<void> {
   const found = await recordsOf(paths, say);
   for (const { clusterId, paths: all } of found) {
-    const others = await surveyDisks(all.filter((path) => !paths.includes(path)));
-    const living = others.flatMap(({ path, member }) => (member?.clusterId === clusterId ? path : []));
+    const others = await Promise.all(all.filter((path) => !paths.includes(path)).map(surveyFormerDisk));
+    const living = others.flat().flatMap(({ path, member }) => (member?.clusterId === clusterId ? path : []));
     // The record of a removed disk stays, but those of the other disks no longer name it.
     const [current] = (await recordsOf(living, say)).filter(
       (record) => record.clusterId === clusterId && record.paths.some((path) => paths.includes(path)),
@@ -73,6 +73,14 @@ export async function refuseLostFirstDisks(paths: readonly string[], say: Report
       `no new store is made in ${paths.join(', ')}, because the store that was there still has its data on ${living.join(', ')}; name all its disks on the line, also an empty one: ${current.line}. To make a separate store anyway, run: ${removalOf(found)}`,
     );
   }
+}
+
+/** A former disk may hold something else by now, which is no obstacle for a store in other folders. */
+function surveyFormerDisk(path: string): Promise<Disk[]> {
+  return surveyDisks([path]).catch((error: unknown) => {
+    if (error instanceof UsageError) return [];
+    throw error;
+  });
 }
 
 async function recordsOf(paths: readonly string[], say: Reporter['note']): Promise<GrowthRecord[]> {

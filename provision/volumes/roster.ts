@@ -84,12 +84,11 @@ export function rosterOf(
 
 /** Returns a note for `health` if the line names so few of the disks that the store could outlive all of them. */
 export function shortLineNotes(
-  disks: readonly Pick<Disk, 'path'>[],
+  disks: readonly string[],
   line: readonly string[],
 ): { problem: string; remedy: string }[] {
-  const { named = [], others = [] } = Object.groupBy(
-    disks.map(({ path }) => path),
-    (path) => (line.includes(path) ? 'named' : 'others'),
+  const { named = [], others = [] } = Object.groupBy(disks, (path) =>
+    line.includes(path) ? 'named' : 'others',
   );
   if (named.length > others.length) return [];
   return [

@@ -5,6 +5,8 @@ import { blamingExtraFile, runFiles } from '../../../provision/volumes/generated
 import { Keeper } from '../../../provision/volumes/keeper.ts';
 import type { PreparedStore } from '../../../provision/volumes/prepared_store.ts';
 import { renewCertificates } from '../../../provision/volumes/renewal.ts';
+import { mountPointOf } from '../../../server/disks/directories.ts';
+import type { ProcessContext } from '../../../server/process/context.ts';
 import { shortLineNotes } from '../../../provision/volumes/roster.ts';
 import { RunFolder } from '../../../provision/volumes/run_folder.ts';
 import { processMark, runNames } from '../../../provision/volumes/running.ts';
@@ -118,16 +120,21 @@ async function run(
   for (const { problem, remedy } of await suggestions()) print(`warning: ${problem}; ${remedy}`);
   const printAdvice = (text: string): void =>
     print(completeRecover(text, () => volumesText(settings.volumes)));
+  let roles: ProcessContext['roles'] | undefined;
+  const lineNotes = (): ReturnType<typeof shortLineNotes> => {
+    // Disks come and go while s3d runs. A store in one folder has no nodes.
+    const nodes = roles?.nodes.map(({ path }) => mountPointOf(path)) ?? [];
+    const disks = nodes.length > 0 ? nodes : store.disks.map(({ path }) => path);
+    return shortLineNotes([...new Set([...disks, ...store.joining.map(({ path }) => path)])], store.line);
+  };
   return serve(flags, printAdvice, {
-    suggestions: async () => [
-      ...(await suggestions()),
-      ...(store.keeper?.suggestions ?? shortLineNotes([...store.disks, ...store.joining], store.line)),
-    ],
+    suggestions: async () => [...(await suggestions()), ...(store.keeper?.suggestions ?? lineNotes())],
     isConfigFound: true,
     hasFoundDisks: true,
     manager,
     allowsExampleKeys: settings.passwords.isWellKnown,
     onStarted: async (context, running) => {
+      roles = context.roles;
       if (store.plan !== undefined) await store.lock.release();
       const first = store.disks.find(({ position, member }) => position === 0 && member !== undefined);
       if (store.isConverted && first !== undefined) await endOrder(first.folder, context.roles);
