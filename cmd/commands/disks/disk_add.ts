@@ -75,6 +75,11 @@ async function addAtNextStart(
     ...(key === undefined ? [] : keyLines(key)),
     ...warnings.map((warning) => `warning: ${warning}`),
     `restart s3d, which then adds ${paths.join(', ')} and spreads the objects over all disks while it serves them`,
+    ...(config.disks.copy_state
+      ? [
+          "add the new disks to the line of 's3d server' too, so that it finds the store without the first one",
+        ]
+      : []),
     'after that, releases before 0.18.0 no longer start on this store',
   ]);
 }

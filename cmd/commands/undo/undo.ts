@@ -81,6 +81,7 @@ function previewLines(
         ? []
         : [
             `What has been deleted or overwritten was made later. To bring that back, run: s3d admin undo ${shellQuote(place)} -to ${younger}${flags}`,
+            "That is the time of the last write. If a write was itself the mistake, choose a time before it from 's3d admin undo list'.",
           ]),
     ];
   }
