@@ -3,6 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
+import { identityFile } from '../../s3db/replica/replica_identity.ts';
+import { STAMP_FILES } from '../../shards/store/stamp.ts';
 import { canMountDisks, Disk } from '../harness/disks.ts';
 import { FolderServer } from '../harness/folder_server.ts';
 import { runS3d, type Finished } from '../harness/run_s3d.ts';
@@ -32,8 +34,11 @@ async function mount(stack: AsyncDisposableStack, path: string): Promise<Disk> {
 }
 
 /** Returns the names, sizes and times of all that is below a folder. */
+/** A probe that is under way while a disk is mounted may set the time of that disk's marks, so their bytes are compared. */
 async function listing(folder: string): Promise<string> {
-  return (await run('find', [folder, '-printf', '%p %s %T@\n'])).stdout;
+  const isMark = [identityFile, ...STAMP_FILES].flatMap((name) => ['-o', '-name', name]).slice(1);
+  const ofMarks = ['(', ...isMark, ')', '-exec', 'sha256sum', '{}', ';'];
+  return (await run('find', [folder, ...ofMarks, '-o', '-printf', '%p %s %T@\n'])).stdout;
 }
 
 /** Returns the prefix for a command that sees `file` as /etc/fstab, in a mount namespace of its own. */
