@@ -63,9 +63,10 @@ test.each([1, 4, 12])('serves what MinIO served on %i disks, before and after th
   // The kill meets the copying. Starts are slow, so each store takes only some of the steps.
   if (disks === 1) await s3d.start();
   expect((await s3d.migrate('status', '-wait')).match(/minio:disks +verified/g)).toHaveLength(4);
-  expect((await s3d.admin('health')).text).toContain(
-    'the lifecycle rules of 1 bucket from MinIO delete nothing',
-  );
+  // `health` waits only a second for a note.
+  await expect
+    .poll(async () => (await s3d.admin('health')).text)
+    .toContain('the lifecycle rules of 1 bucket from MinIO delete nothing');
   const backUp = async (name: string): Promise<void> => {
     if (disks === 4) expect(await s3d.admin('db', 'backup', name)).toMatchObject({ code: 0 });
   };
