@@ -293,6 +293,8 @@ export class Exchange {
           ? waitOfRights(site, { pair, other, beforeMs, stuck })
           : waitOfGrant(site.engine, { pair, other, bucket: bucketOf(entry), beforeMs }),
     });
+    // The other site merges two buckets of one name only with a current ledger, and this site may be waiting for just that.
+    if (isWaiting && !(await shared.summary()).isCurrent) await shared.scan(scanning);
     this.#outcomes.set(name, { state: isWaiting ? '' : state, atMs, problems, refused });
     return conflicts;
   }

@@ -405,3 +405,23 @@ it("doesn't open a restored site's unsent version by a grant that this site has 
   const setup = { seed: 12855, sites: 'paired', deletions: false } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it('merges a bucket that both sites have made again, while its grant waits for an old deletion', async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'make bucket', bucket: 'one', account: '1' },
+    { at: 'east', do: 'bucket policy', bucket: 'one', says: { allow: ['read'] } },
+    { at: 'east', do: 'put', bucket: 'one', key: 'b' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'west', do: 'delete bucket', bucket: 'one' },
+    { at: 'east', do: 'delete bucket', bucket: 'one' },
+    { at: 'west', do: 'replicate', fault: { kind: 'crash', after: 6, strikesOther: false } },
+    { at: 'east', do: 'exchange' },
+    { at: 'east', do: 'make bucket', bucket: 'one', account: '1' },
+    { at: 'west', do: 'make bucket', bucket: 'one', account: '1' },
+    { at: 'east', do: 'bucket policy', bucket: 'one', says: { allow: ['versioning'], deny: ['versioning'] } },
+    { at: 'west', do: 'put', bucket: 'one', key: 'a' },
+  ];
+  const setup = { seed: 3335, sites: 'paired', deletions: false } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
