@@ -48,7 +48,7 @@ export async function orderGrowth(config: Config, disks: GrowthOrder): Promise<s
   const order = [...earlier, ...disks];
   const warnings = await checkOrder(basePath, order);
   const content = `${JSON.stringify(order)}\n`;
-  if (basename(basePath) !== ownFolder) warnings.push(...(await noteGrowth(config, content)));
+  if (!isStoreOfServer(basePath)) warnings.push(...(await noteGrowth(config, content)));
   await writeOwnFile(config, { file: orderFilePath(basePath), content });
   return warnings;
 }
@@ -64,7 +64,7 @@ export function orderConversion(config: Config): Promise<void> {
  */
 export async function addRecoveryKey(config: Config): Promise<string | undefined> {
   const file = recipientsFile(config);
-  if (basename(config.base_path) === ownFolder || (await isThere(file))) return undefined;
+  if (isStoreOfServer(config.base_path) || (await isThere(file))) return undefined;
   const secret = await loadClusterSecret(config.cluster.secret_file);
   const admins = config.auth.filter(
     ({ admin, access_key_id: accessKeyId, secret_access_key: secretAccessKey }) =>
@@ -141,7 +141,7 @@ export async function refuseOutgrown(config: Config): Promise<void> {
  * @throws OutgrownError if one of them has a shard node, or if none is there and unused
  */
 async function refuseOldCopy(basePath: string, order: GrowthOrder): Promise<void> {
-  const isOfServer = basename(basePath) === ownFolder;
+  const isOfServer = isStoreOfServer(basePath);
   const files = `${orderFilePath(basePath)}${isOfServer ? '' : " and the config's file .grown"}`;
   const stamps = await Promise.allSettled(
     order.map(({ path }) =>
@@ -176,7 +176,7 @@ async function checkOrder(basePath: string, order: GrowthOrder): Promise<string[
   const working = [{ role: 'node', id: filesNode, host: '', path: basePath, requiresMark: false }] as const;
   const warnings: string[] = [];
   for (const { path, system_disk: allowsSystemDisk } of order) {
-    const folder = basename(basePath) === ownFolder ? join(path, ownFolder) : path;
+    const folder = isStoreOfServer(basePath) ? join(path, ownFolder) : path;
     const checked = await inTime(path, checkNewDisk(path, { folder, working, allowsSystemDisk }));
     if (checked.stamp !== undefined) throw new UsageError(`${path} is a disk of another store`);
     warnings.push(...checked.warnings);
@@ -190,4 +190,9 @@ export async function endOrder(basePath: string, { nodes }: Pick<Roles, 'nodes'>
   const order = await readGrowthOrder(basePath);
   const hasJoined = (path: string): boolean => nodes.some((node) => isNodeOf(path, node.path));
   if (order.length > 0 && order.every(({ path }) => hasJoined(path))) await rm(orderFilePath(basePath));
+}
+
+/** Returns whether `s3d server` keeps this store. Otherwise it has a config file. */
+export function isStoreOfServer(basePath: string): boolean {
+  return basename(basePath) === ownFolder;
 }

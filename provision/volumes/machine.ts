@@ -17,8 +17,8 @@ import { awaitDisks } from './late_disks.ts';
 import { keptOfMinio, minioFiles } from './minio_parity.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { recoverSecrets } from './recovery_key.ts';
-import { refuseDisksOfMountedStore } from './other_mounts.ts';
-import { refuseFromBeforeGrowth, refuseLostFirstDisks } from './remembered_growth.ts';
+import { refuseFormerDisks } from './former_store.ts';
+import { refuseFromBeforeGrowth } from './remembered_growth.ts';
 import { rosterOf, type Roster } from './roster.ts';
 import { requireReadable, clusterFileName, makeSecretFiles, openSecrets, sealFor } from './secrets.ts';
 import type { VolumeSettings } from './settings.ts';
@@ -50,8 +50,7 @@ export async function prepareMachine(
   // A store may have more disks than the line names, so the variable for the code is checked only for a new one.
   const surveyed = await surveyDisks(paths, unmounted);
   const isNew = surveyed.every(({ file }) => file?.isFounded !== true);
-  if (isNew && mayJoin && !takesHosts) await refuseDisksOfMountedStore(paths);
-  if (isNew && mayJoin) await refuseLostFirstDisks(paths, say);
+  if (isNew && mayJoin) await refuseFormerDisks(paths, { say, takesHosts });
   const firstCode = isNew ? codeOf(settings, paths.length) : undefined;
   const movesIn = firstCode !== undefined && surveyed.some(({ hasMinio }) => hasMinio);
   const ofMinio = movesIn ? await takeFromMinio(settings, { paths, code: firstCode, say }) : {};

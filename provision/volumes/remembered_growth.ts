@@ -2,13 +2,17 @@
  * Lets the host remember that a store has grown. The line may still name only the first disks, and neither an older copy of
  * them nor an empty replacement shows a sign of the others.
  */
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { z } from 'zod';
+import { hasCode } from '../../base/system_errors.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { shellQuote } from '../../base/text/shell_quote.ts';
 import { HostMemory } from '../../server/disks/mounts/host_memory.ts';
 import { UsageError } from '../../server/errors.ts';
+import { ownFolder } from '../plan/store_plan.ts';
 import type { Reporter } from '../reporter.ts';
-import { surveyDisks, type Disk } from './survey.ts';
+import { surveyDisks } from './survey.ts';
 
 const recordSchema = z.object({
   version: z.literal(1),
@@ -19,6 +23,18 @@ const recordSchema = z.object({
 });
 
 type GrowthRecord = z.output<typeof recordSchema> & { readonly file: string };
+
+/** A store that had a disk in a folder that is empty now. */
+export interface FormerStore {
+  /** Its other disks on this host. */
+  readonly living: readonly string[];
+  /** Those that may still have its data. */
+  readonly unreadable?: readonly string[];
+  /** All its folders, for the operator. */
+  readonly line: string;
+  /** How to make a separate store all the same. */
+  readonly wayOut: string;
+}
 
 interface Grown {
   readonly clusterId: string;
@@ -55,32 +71,41 @@ export async function refuseFromBeforeGrowth(
   );
 }
 
-/**
- * Takes the folders of a line that has no store.
- * @throws UsageError if one of them was a disk of a store that still lives on other disks of this host
- */
-export async function refuseLostFirstDisks(paths: readonly string[], say: Reporter['note']): Promise<void> {
+/** Returns the store that had one of these folders as a disk, unless its other disks are known to be gone. */
+export async function findRememberedStore(
+  paths: readonly string[],
+  say: Reporter['note'],
+): Promise<FormerStore | undefined> {
   const found = await recordsOf(paths, say);
   for (const { clusterId, paths: all } of found) {
-    const others = await Promise.all(all.filter((path) => !paths.includes(path)).map(surveyFormerDisk));
-    const living = others.flat().flatMap(({ path, member }) => (member?.clusterId === clusterId ? path : []));
+    const others = all.filter((path) => !paths.includes(path));
+    const states = await Promise.all(others.map((path) => stateOfFormerDisk(path, clusterId)));
+    const living = others.filter((_, at) => states[at] === 'living');
+    const unreadable = others.filter((_, at) => states[at] === 'unreadable');
     // The record of a removed disk stays, but those of the other disks no longer name it.
-    const [current] = (await recordsOf(living, say)).filter(
+    const [current] = (await recordsOf([...living, ...unreadable], say)).filter(
       (record) => record.clusterId === clusterId && record.paths.some((path) => paths.includes(path)),
     );
-    if (current === undefined) continue;
-    throw new UsageError(
-      `no new store is made in ${paths.join(', ')}, because the store that was there still has its data on ${living.join(', ')}; name all its disks on the line, also an empty one: ${current.line}. To make a separate store anyway, run: ${removalOf(found)}`,
-    );
+    if (current !== undefined)
+      return { living, unreadable, line: current.line, wayOut: `run: ${removalOf(found)}` };
   }
+  return undefined;
 }
 
-/** A former disk may hold something else by now, which is no obstacle for a store in other folders. */
-function surveyFormerDisk(path: string): Promise<Disk[]> {
-  return surveyDisks([path]).catch((error: unknown) => {
-    if (error instanceof UsageError) return [];
-    throw error;
-  });
+async function stateOfFormerDisk(path: string, clusterId: string): Promise<'living' | 'unreadable' | 'gone'> {
+  try {
+    const [disk] = await surveyDisks([path]);
+    if (disk?.member !== undefined) return disk.member.clusterId === clusterId ? 'living' : 'gone';
+    return disk?.state === 'empty' ? 'gone' : 'unreadable';
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    // Either this user may not open the disk, or it holds a store of another kind by now.
+    const isReused = await stat(join(path, ownFolder)).then(
+      () => false,
+      (cause: unknown) => hasCode(cause, 'ENOENT', 'ENOTDIR'),
+    );
+    return isReused ? 'gone' : 'unreadable';
+  }
 }
 
 async function recordsOf(paths: readonly string[], say: Reporter['note']): Promise<GrowthRecord[]> {

@@ -1,4 +1,4 @@
-import { basename, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import type { DiskChange } from '../../../admin/cluster/api.ts';
 import { codeText, isSameCode } from '../../../backend/distributed/erasure/codec.ts';
 import { hasCode } from '../../../base/system_errors.ts';
@@ -13,8 +13,7 @@ import { admitDisk } from '../../../provision/service/sandbox.ts';
 import { loadHostConfig, thisHost } from './this_host.ts';
 import { withFolderOfOwner } from '../../../server/disks/owners.ts';
 import { keyLines } from '../recovery_key/key_lines.ts';
-import { addRecoveryKey, orderGrowth } from '../../../provision/grow/order.ts';
-import { ownFolder } from '../../../provision/plan/store_plan.ts';
+import { addRecoveryKey, isStoreOfServer, orderGrowth } from '../../../provision/grow/order.ts';
 import { NotMountedError } from '../../../server/disks/mark_disk.ts';
 
 /** Runs `s3d disk add PATH...`, which offers paths of this host and has the running process take them. */
@@ -76,7 +75,7 @@ async function addAtNextStart(
     ...(key === undefined ? [] : keyLines(key)),
     ...warnings.map((warning) => `warning: ${warning}`),
     `restart s3d, which then adds ${paths.join(', ')} and spreads the objects over all disks while it serves them`,
-    ...(basename(config.base_path) === ownFolder
+    ...(isStoreOfServer(config.base_path)
       ? [
           "add the new disks to the line of 's3d server' too, so that it finds the store without the first one",
         ]
