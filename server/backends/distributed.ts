@@ -272,6 +272,7 @@ export async function startDistributed(
     clock,
     pausedMs: () => context.diskSleep?.reportsPausedMs,
   });
+  const directories = viewDirectories({ state, disks });
   const sources = {
     clusterId: identity.clusterId,
     nodes: () => nodes.members,
@@ -288,6 +289,7 @@ export async function startDistributed(
     ownHost: context.roles.nodes[0]?.host,
     hasArchive: async () =>
       (await archives.archives())?.some((one) => one.kind === 'disks' && one.state === 'current') === true,
+    directories,
     isRepairPaused: () => jobs.isPaused('repair'),
     repairRate: () => {
       const { rate, disk_rate: diskRate } = context.settings.current.repair;
@@ -314,7 +316,7 @@ export async function startDistributed(
     suggestions: async () => (await Promise.all(suggesters.map((read) => read()))).flat(),
     archives: archives.archives,
     usesPostgres: usesPostgres(config),
-    directories: viewDirectories({ state, disks }),
+    directories,
     failedDisks: viewFailedDisks({ state, disks, nodes, database }),
     writeObstacles: async () => [
       ...(gate.passage === 'readOnly' ? [gate.reason] : []),

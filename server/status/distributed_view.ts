@@ -53,6 +53,7 @@ export interface ViewSources extends LayoutSources, PlacementSources {
   readonly isRepairPaused?: () => boolean;
   /** Returns whether the metadata's archive on the disks is known to be current. */
   readonly hasArchive?: () => Promise<boolean>;
+  readonly directories?: ClusterView['directories'];
   readonly weakerContent?: () => Promise<OldContent | undefined>;
 }
 
@@ -98,8 +99,12 @@ export function distributedView(sources: ViewSources): ClusterView {
     protectionOf: async (content, usable) =>
       viewContent(seenSituation(sources, await hosts()), { content, usable }),
     notes: kept(async () => {
-      const [seen, hasArchive = false] = await Promise.all([nodes(), sources.hasArchive?.()]);
-      return layoutNotes(sources, { nodes: seen, hasArchive });
+      const [seen, hasArchive = false, directories = []] = await Promise.all([
+        nodes(),
+        sources.hasArchive?.(),
+        sources.directories?.(),
+      ]);
+      return layoutNotes(sources, { nodes: seen, hasArchive, directories });
     }),
     // Everybody may ask for these, and each answer needs a read of the database.
     obstacles: kept(() => findObstacles(sources)),

@@ -1,24 +1,26 @@
-import type { NodeView } from '../../admin/cluster/cluster_view.ts';
+import type { DirectoryView, NodeView } from '../../admin/cluster/cluster_view.ts';
 import { holdsShards } from '../../admin/cluster/failed_disks.ts';
 import { tolerable } from '../../admin/cluster/protection.ts';
 import { usableCapacity } from '../../backend/distributed/members/usable_capacity.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { counted } from '../../base/text/counted.ts';
+import { mountPointOf } from '../disks/directories.ts';
 import { bestSituation, type LayoutSources } from './protection_view.ts';
 import { contentTolerance, levels, majorityOf, voterSizes, type Situation } from './tolerance.ts';
 
-/**
- * Returns the weaknesses of the cluster's layout, one line each.
- * @param seen.hasArchive whether the archive on the disks is current
- */
-export function layoutNotes(
-  sources: LayoutSources,
-  { nodes, hasArchive }: { readonly nodes: readonly NodeView[]; readonly hasArchive: boolean },
-): string[] {
+interface Seen {
+  readonly nodes: readonly NodeView[];
+  readonly directories: readonly DirectoryView[];
+  /** Whether the archive on the disks is current. */
+  readonly hasArchive: boolean;
+}
+
+/** Returns the weaknesses of the cluster's layout, one line each. */
+export function layoutNotes(sources: LayoutSources, seen: Seen): string[] {
   return [
-    metadataNote(bestSituation(sources), hasArchive),
-    capacityNote(sources, nodes),
-    ...spareNotes(sources, nodes),
+    metadataNote(bestSituation(sources), seen.hasArchive),
+    capacityNote(sources, seen),
+    ...spareNotes(sources, seen.nodes),
   ].filter((note) => note !== undefined);
 }
 
@@ -37,7 +39,7 @@ function spareNotes({ rs }: LayoutSources, nodes: readonly NodeView[]): string[]
 }
 
 /** Returns a note with the usable capacity if some nodes will be full long before the others. */
-function capacityNote({ members, rs }: LayoutSources, nodes: readonly NodeView[]): string | undefined {
+function capacityNote({ members, rs }: LayoutSources, { nodes, directories }: Seen): string | undefined {
   const capacityOf = (id: number): number | undefined => {
     const { usedBytes = 0, freeBytes } = nodes.find((node) => node.id === id) ?? {};
     return freeBytes === undefined ? undefined : usedBytes + freeBytes;
@@ -48,7 +50,11 @@ function capacityNote({ members, rs }: LayoutSources, nodes: readonly NodeView[]
     usableBytes === undefined
       ? ''
       : ` (${readableBytes(usableBytes)}, room for ${readableBytes(Math.floor((usableBytes * rs.data) / (rs.data + rs.parity)))} of objects)`;
-  const first = `${fullFirst.length === 1 ? 'node' : 'nodes'} ${fullFirst.join(', ')}`;
+  const named = fullFirst.map((id) => {
+    const found = directories.find((one) => one.role === 'node' && one.id === id);
+    return found === undefined ? id : `${id} (${mountPointOf(found.path)} on ${found.host})`;
+  });
+  const first = `${fullFirst.length === 1 ? 'node' : 'nodes'} ${named.join(', ')}`;
   return `some disks will be full long before the others: the usable capacity is ${Math.round(share * 100)}%${room}, limited by ${first}; ${remedy}`;
 }
 

@@ -231,6 +231,12 @@ test('the status gives the usable capacity where the weights cannot be met', asy
     'the usable capacity is 43% (6.00 TiB, room for 4.00 TiB of objects), limited by nodes 12, 13;',
   );
   expect(await clusterOf(threeByThree).status()).not.toContain('usable capacity');
+  const { sources } = clusterOf({ hosts: 'aaaaaabbbbbbcc', rs: [4, 2] });
+  const directories = async () =>
+    [{ role: 'node', id: 12, host: 'c', path: '/mnt/one/.s3d.sys/shards' }] as const;
+  expect(String(await distributedView({ ...sources, directories }).notes!())).toContain(
+    'nodes 12 (/mnt/one on c), 13;',
+  );
 });
 
 test('zones are the last column, and count only once every node has one', async () => {

@@ -151,7 +151,8 @@ test('brings the users, never brings back what was deleted, and frees nothing th
     return text;
   };
   await s3d.migrate('status', '-wait');
-  expect(await refusal('gone', '-yes')).toContain('is not finished');
+  expect(await refusal('gone')).toContain('because the migration of gone is not finished');
+  expect(await refusal('gone', '-yes')).toMatch(/is not finished; see 's3d admin migrate status'\.$/m);
   await s3d.migrate('finish', '-bucket', 'gone', '-bucket', 'kept');
   expect(await refusal('gone')).toContain('nothing was deleted');
   expect(await refusal('gone', '-yes')).toContain('MinIO has just used its disks');

@@ -5,10 +5,13 @@ import { kindOfStatus, UsageError } from '../../../server/errors.ts';
 export class AnsweredError extends UsageError {
   /** The answer's `error`, such as `system_disk`. */
   readonly refusal: string | undefined;
+  /** The message without the HTTP status. */
+  readonly reason: string;
 
   constructor(message: string, status: number, refusal: string | undefined) {
     super(`${message} (${status})`, { kind: kindOfStatus(status) });
     this.refusal = refusal;
+    this.reason = message;
   }
 }
 

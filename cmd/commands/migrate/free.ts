@@ -4,6 +4,7 @@ import type { Call } from '../../cli/call.ts';
 import { confirm } from '../../cli/confirm.ts';
 import { follow } from '../../cli/follow.ts';
 import { AdminClient } from '../client/admin_client.ts';
+import { AnsweredError } from '../client/https_call.ts';
 
 const systemFolder = "MinIO's system folder";
 
@@ -33,6 +34,15 @@ export async function free(call: Call): Promise<number> {
     named === undefined
       ? `${counted(left.length, 'bucket')}, and then its users, settings and unfinished uploads`
       : `bucket ${named}`;
+  const asked = named === undefined ? left : [named];
+  const isUnfinished = (name: string): boolean =>
+    migrations.some(({ bucket, state }) => bucket === name && state !== 'finished');
+  // Nobody should have to confirm what is then refused. With -yes, the store gives its reason for each bucket.
+  if (!call.has('yes') && asked.length > 0 && asked.every(isUnfinished))
+    throw new UsageError(
+      `nothing was deleted, because the migration of ${asked.join(', ')} is not finished; run 's3d admin migrate finish' first`,
+      { kind: 'refused' },
+    );
   await requireConsent(call, `Delete MinIO's files of ${what}? MinIO can never serve them again.`);
 
   let code: number = exitCodes.ok;
@@ -52,7 +62,7 @@ export async function free(call: Call): Promise<number> {
       call.output.result({ bucket, freed: true }, `${name}: freed`);
     } catch (error) {
       if (!(error instanceof UsageError && error.kind === 'refused')) throw error;
-      call.output.warn(`${name} stays: ${error.message}`);
+      call.output.warn(`${name} stays: ${error instanceof AnsweredError ? error.reason : error.message}`);
       code = exitCodes.failure;
     }
   }

@@ -29,6 +29,8 @@ export function growByLine(context: ProcessContext, { registry, addAll }: Growth
   const tried = Promise.withResolvers<undefined>();
   let problems: ReadonlyMap<string, unknown> = new Map();
   let fresh = config.disks.joining;
+  const waiting = (): typeof fresh =>
+    fresh.filter(({ path }) => !roles.nodes.some((node) => isNodeOf(path, node.path)));
   const hasWork =
     config.disks.joining.length > 0 ||
     (config.disks.copy_state && roles.nodes.some(({ beside }) => beside !== undefined));
@@ -43,7 +45,7 @@ export function growByLine(context: ProcessContext, { registry, addAll }: Growth
             one.id === id && beside !== undefined && one.state === 'removed' && one.certifiedAs === undefined,
         ),
       );
-      fresh = fresh.filter(({ path }) => !roles.nodes.some((node) => isNodeOf(path, node.path)));
+      fresh = waiting();
       const disks = [
         ...reserved.map(({ path }) => ({ path: mountPointOf(path), system_disk: false })),
         ...fresh,
@@ -56,6 +58,7 @@ export function growByLine(context: ProcessContext, { registry, addAll }: Growth
         if (!before.has(path))
           logger.error({ path, err: error }, 'a folder could not be added to the store; will retry');
       tried.resolve(undefined);
+      fresh = fresh.filter(({ path }) => problems.has(path));
       if (problems.size === 0) void loop.close();
       return retryMs;
     },
@@ -70,10 +73,17 @@ export function growByLine(context: ProcessContext, { registry, addAll }: Growth
   else tried.resolve(undefined);
   return {
     untilTried: () => withTimeout(tried.promise, { ms: firstAttemptMs, late: () => undefined }),
-    suggestions: async () =>
-      [...problems].map(([path, error]) => ({
+    suggestions: async () => [
+      ...waiting()
+        .filter(({ path }) => !problems.has(path))
+        .map(({ path }) => ({
+          problem: `${path} is joining the store, and is not counted yet`,
+          remedy: 'wait a moment',
+        })),
+      ...[...problems].map(([path, error]) => ({
         problem: `${path} has not joined the store: ${messageOf(error)}`,
         remedy: `correct that, and run on its host: s3d disk add ${shellQuote(path)}`,
       })),
+    ],
   };
 }
