@@ -53,6 +53,11 @@ export class PairModel {
       if (revokes && !mayFollow) this.#revoked.set(permit, new Set([at]));
       this.#recent.push({ at, permit, isGiven: false });
     }
+    // Until the union is complete, a deleted bucket can come back. A Deny that only the deleted one had has ended with it.
+    const deleted = [...before.names.keys()].filter((id) => id.includes('/') && !view.names.has(id));
+    for (const [permit, knowing] of this.#hasLost ? this.#revoked : [])
+      if (!knowing.has(opposite(at)) && deleted.some((id) => permit.startsWith(`<${id}> spares `)))
+        this.#revoked.delete(permit);
   }
 
   changedByPair(at: Side, view: View): void {

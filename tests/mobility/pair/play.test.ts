@@ -425,3 +425,25 @@ it('merges a bucket that both sites have made again, while its grant waits for a
   const setup = { seed: 3335, sites: 'paired', deletions: false } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it("brings back a bucket that was deleted during a new pairing, with the other site's policy", async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'make bucket', bucket: 'one', account: '1' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'west', do: 'partition', unreachable: ['east', 'west'] },
+    { at: 'west', do: 'unpair', force: true },
+    { at: 'west', do: 'partition', unreachable: [] },
+    { at: 'west', do: 'exchange' },
+    { at: 'west', do: 'pair' },
+    {
+      at: 'east',
+      do: 'bucket policy',
+      bucket: 'one',
+      says: { allow: ['versioning', 'location'], deny: ['versioning'] },
+    },
+    { at: 'east', do: 'delete bucket', bucket: 'one' },
+  ];
+  const setup = { seed: 3392, sites: 'paired', deletions: true } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
