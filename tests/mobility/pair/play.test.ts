@@ -447,3 +447,20 @@ it("brings back a bucket that was deleted during a new pairing, with the other s
   const setup = { seed: 3392, sites: 'paired', deletions: true } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it('pairs again with a site that was restored to the end of an earlier pair', async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'create', name: 'u1', says: { allow: ['versioning', 'read'] } },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'east', do: 'unpair', force: true },
+    { at: 'east', do: 'backup' },
+    { at: 'east', do: 'sync' },
+    { at: 'west', do: 'pair' },
+    { at: 'east', do: 'restore', isSnapshot: true },
+    { at: 'west', do: 'create', name: 'p1', says: { allow: ['versioning', 'location', 'read'], deny: [] } },
+    { at: 'west', do: 'hold', name: 'u1', of: 'p1', holds: true },
+  ];
+  const setup = { seed: 5548, sites: 'paired', deletions: true } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});

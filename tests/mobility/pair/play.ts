@@ -297,7 +297,10 @@ class Game {
       if (names.get(held) === name)
         await this.#changeIdentity({ at, do: 'hold', name: names.get(holder) ?? '', of: name, holds: false });
     await changeIdentity(sites[at], step, keys);
-    if (this.#hasChanged(at)) model.changedByClient(at, { view: await look(sites[at]), revokes: !isHeld });
+    // What is deleted at a site without a pair comes back by the next pairing, also if a restore has ended the pair there.
+    const mayReturn =
+      isHeld || (step.do === 'remove' && (await pairRow.read(sites[at].machine.state)) === undefined);
+    if (this.#hasChanged(at)) model.changedByClient(at, { view: await look(sites[at]), revokes: !mayReturn });
     await judge.afterClient(step);
   }
 
