@@ -1,5 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { collectUnderPressure } from './memory_pressure.ts';
+import { native } from '../../base/runtime/native.ts';
+import type { MemoryPlan } from '../config/memory.ts';
+import { collectUnderPressure, keepMemoryBudget } from './memory_pressure.ts';
 
 it('collects only near the budget, and again only after growth', () => {
   vi.useFakeTimers();
@@ -14,3 +16,17 @@ it('collects only near the budget, and again only after growth', () => {
   });
   expect(collections).toEqual([0, 1, 1, 2, 2, 3]);
 });
+
+it.skipIf(native === undefined)(
+  'returns free memory to the system although the process is never idle (needs glibc)',
+  () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    onTestFinished(() => void vi.restoreAllMocks());
+    vi.spyOn(process, 'cpuUsage').mockImplementation(() => ({ user: 1000 * performance.now(), system: 0 }));
+    const trim = vi.spyOn(native!, 'trimHeap');
+    onTestFinished(keepMemoryBudget({ budgetBytes: 2 ** 40, poolBytes: 2 ** 30 } as MemoryPlan));
+    vi.advanceTimersByTime(60_000);
+    expect(trim).toHaveBeenCalledTimes(2);
+  },
+);

@@ -1,3 +1,5 @@
+import { isMainThread } from 'node:worker_threads';
+import { native } from '../../base/runtime/native.ts';
 import { isNoDescriptor } from '../../base/system_errors.ts';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import type { MemoryPlan } from '../config/memory.ts';
@@ -12,6 +14,7 @@ const fastestBytesPerMs = 1024 * 1024;
 const checkMs = { least: 50, most: 5000 };
 /** A pause of this many times its duration follows each collection, so that a budget that is too small can't stop all work. */
 const pauseFactor = 3;
+const trimEveryMs = 30_000;
 
 /**
  * Makes this thread keep to the memory budget of its process.
@@ -22,6 +25,7 @@ export function keepMemoryBudget({ budgetBytes, poolBytes }: MemoryPlan): () => 
   const stops = [
     releaseIdleMemory(),
     collectUnderPressure(budgetBytes, { collect: fullCollection('regular'), residentBytes }),
+    ...(isMainThread ? [trimRegularly()] : []),
   ];
   return () => stops.forEach((stop) => stop());
 }
@@ -51,6 +55,12 @@ export function collectUnderPressure(
     timer = setTimeout(check, Math.min(checkMs.most, Math.max(checkMs.least, pauseMs))).unref();
   }
   return () => clearTimeout(timer);
+}
+
+/** The C library keeps the highest peak of dead buffers, so a process that is never idle would seem to grow for hours. */
+function trimRegularly(): () => void {
+  const timer = setInterval(() => native?.trimHeap(), trimEveryMs).unref();
+  return () => clearInterval(timer);
 }
 
 function residentBytes(): number {

@@ -72,11 +72,13 @@ export class Store implements AsyncDisposable {
   async start(): Promise<void> {
     for (const path of this.#host.disks) this.disks.push(await Disk.mount(path, diskBytes));
     await this.#store.init();
-    // The tests' clients sign for another region than that of `s3d init`.
-    await writeFile(
-      this.configFile,
-      `any_region = true\n${await readFile(this.configFile, 'utf8')}${settings}`,
+    // The default block cache would fill for hours, and so hide a leak of its size.
+    const config = (await readFile(this.configFile, 'utf8')).replace(
+      /^\[metadata\]$/m,
+      '$&\nblock_cache = "2MiB"',
     );
+    // The tests' clients sign for another region than that of `s3d init`.
+    await writeFile(this.configFile, `any_region = true\n${config}${settings}`);
     await this.#store.start();
     // Some lost disks are replaced before their replica moves, and some afterwards.
     await this.#s3d('admin', 'config', 'set', 'metadata.move_after=15s');
