@@ -226,6 +226,7 @@ export const stateKeys = [
     format: 'control/sites/FORMAT.md',
     keys: {
       'site:pair': 'The other site, what is replicated to it, and which of the two takes writes.',
+      'site:left': 'The pair that the other site has left, until a new pairing is complete.',
       'site:keys': 'The key with which the other site signs its requests.',
       'site:challenge': 'Shows that the other site has not called since a process asked for that.',
       'site:sequence': 'A number that this site raises whenever the other one asks.',

@@ -1,5 +1,7 @@
 /** Handles the ledgers of an earlier pair when two sites are paired. */
 import { pairRow } from '../../backend/engine/paired_buckets.ts';
+import { integer } from '../../backend/state/fields.ts';
+import { defineRow } from '../../backend/state/row.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import type { Values } from './entries.ts';
 import type { Stored } from './ledger.ts';
@@ -13,8 +15,19 @@ const unorderedFacts = /^(?:name|path|boundary|external|loginProfile|role|tags\/
 /** Number of names and stamps after which a call is full. */
 const textsPerCall = 20_000;
 
+/**
+ * Names the pair that the other site has left. A pairing that is cut off may have given that site a new one, so the next attempt
+ * would otherwise not know that the ledgers here must be reset.
+ */
+export const leftPairRow = defineRow({
+  key: 'site:left',
+  kind: 'pair that the other site has left',
+  version: 1,
+  fields: { pairedMs: integer },
+});
+
 interface Past {
-  /** Whether this site has ever been paired, and whether it has left that pair. */
+  /** Whether this site has ever been paired, and whether that pair has ended. */
   readonly hasLedger: boolean;
   readonly hasEnded: boolean;
   readonly pairedMs: number | undefined;
@@ -24,7 +37,12 @@ export async function readPast({ engine, shared }: OwnSite): Promise<Past> {
   const found = await Promise.all(Object.values(shared).map(({ ledger }) => ledger.exists()));
   const hasLedger = found.includes(true);
   const pairedMs = (await pairRow.read(engine.state))?.pairedMs;
-  return { hasLedger, hasEnded: hasLedger && pairedMs === undefined, pairedMs };
+  const left = await leftPairRow.read(engine.state);
+  return {
+    hasLedger,
+    hasEnded: hasLedger && (pairedMs === undefined || pairedMs === left?.pairedMs),
+    pairedMs,
+  };
 }
 
 /** Yields all identities of this site and the deleted ones of its ledger, as the other one compares them. */

@@ -11,6 +11,7 @@ import { Job } from '../../base/async/job.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { essential } from '../../s3db/database.ts';
 import { bucketOf } from './buckets.ts';
+import { leftPairRow } from './earlier_pair.ts';
 import { asValues } from './entries.ts';
 import { waitOfGrant, waitOfRights } from './late_grants.ts';
 import { partAdvice } from './late_rights.ts';
@@ -308,7 +309,7 @@ export class Exchange {
     if (problem !== undefined) throw new Error(problem);
     for (const what of await this.#site.shared.identities.waiting())
       engine.logger.warn({ what }, `this has only a part of the other site's last change; ${partAdvice}`);
-    const rows = [pairRow, progressRow, remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
+    const rows = [pairRow, progressRow, leftPairRow, remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
     const operations = [...rows.map((row) => row.delete()), ...(await this.#site.sequence.forget())];
     await tryBatch(engine.state, { conditions: [pairRow.unchanged(stored), essential], operations });
     this.#outcomes.clear();

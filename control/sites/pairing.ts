@@ -12,7 +12,7 @@ import { checkedEndpoint } from '../remotes/checks.ts';
 import type { RemoteControl } from '../remotes/remote_control.ts';
 import type { PairRequest } from './shapes.ts';
 import { factsOf, ruleObstacle } from './buckets.ts';
-import { forgetPast, pagesOfHolders, readPast } from './earlier_pair.ts';
+import { forgetPast, leftPairRow, pagesOfHolders, readPast } from './earlier_pair.ts';
 import { prepareExpiry } from './old_versions.ts';
 import { mirrored, newOrder } from './orders.ts';
 import type { OwnSite } from './own_site.ts';
@@ -103,6 +103,8 @@ export class Pairing {
     if (dialect.name !== originalDialect.name) await other.call('dialect', {});
     const { past, isOutdated } = await this.#settlePast(other, { before, signal });
     const notes = await prepareExpiry(this.#site, { other, name, days: terms.expireVersionsDays });
+    if (past.isNew && before !== undefined)
+      await leftPairRow.write(engine.state, { pairedMs: before.pairedMs });
     await keys.add(incoming);
     const { accountId, dialect: agreed } = await other
       .call('join', {
@@ -312,7 +314,7 @@ export class Pairing {
 
   async #store({ remote, incoming, pair }: Link): Promise<void> {
     const { engine, keys } = this.#site;
-    const operations = [remoteRows.at(pair.remote).put(remote), pairRow.put(pair)];
+    const operations = [remoteRows.at(pair.remote).put(remote), pairRow.put(pair), leftPairRow.delete()];
     await engine.state.batch({ conditions: [], operations });
     this.#options.remotes.stored.refresh(pair.remote);
     await keys.keep((id) => id === incoming.accessKeyId);

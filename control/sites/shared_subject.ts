@@ -120,13 +120,20 @@ export class SharedSubject {
       const { entry = {}, createdMs } = stored ?? {};
       const awaited = wholesOf(entry, stored?.awaited);
       const theirs = withoutOldRemovals(sent, this.#clock(), entry);
+      // Their settings are those of a bucket that was deleted here. They count once that site has merged them with the new one's.
+      if (isTwin(entry, theirs) && recreationsOf(entry) > recreationsOf(theirs)) {
+        pulled.isWaiting = true;
+        continue;
+      }
       const living = [entry, theirs].map(valuesOf).filter((values) => !isAbsent(values));
       const facts: string[] = [];
       const news = mergedFacts({ ...entry, ...awaited }, theirs, (conflict) => {
         facts.push(conflict.fact);
         return subject.resolve(conflict, living.length === 1 ? living[0] : undefined);
       });
-      const incoming = { ...awaited, ...news };
+      const ended = isRecreation(entry, news) ? this.#endedFacts(entry, { theirs, news }) : {};
+      facts.push(...Object.keys(ended));
+      const incoming = { ...awaited, ...news, ...ended };
       // A setting that the ledger still lacks would later count as made for both buckets.
       if (!isCurrent && isTwin(entry, incoming) && !isRecreation(entry, incoming)) {
         pulled.isWaiting = true;
@@ -219,6 +226,19 @@ export class SharedSubject {
       .map(([name, { entry }]) => this.subject.describe(name, valuesOf(entry)));
   }
 
+  /** A setting that only the former bucket has got must not pass to the new one, except for what it restricts. */
+  #endedFacts(entry: Entry, { theirs, news }: { readonly theirs: Entry; readonly news: Entry }): Entry {
+    const own = Object.entries(entry).filter(([fact, { value }]) => value !== undefined && !(fact in news));
+    const values = Object.fromEntries(
+      own.map(([fact, { value }]) => [
+        fact,
+        this.subject.resolve({ fact, earlier: value, later: theirs[fact]?.value }, undefined),
+      ]),
+    );
+    const now = { values, atMs: Math.floor(this.#clock()), newStamp: this.#newStamp };
+    return changedFacts(Object.fromEntries(own), now);
+  }
+
   #hasOwn(facts: Values): boolean {
     return this.#ownFact !== undefined && this.#ownFact in facts;
   }
@@ -267,6 +287,10 @@ export class SharedSubject {
 /** Only a creation sets the owner, so another stamp with the same owner is that of another bucket. */
 function isTwin({ owner: ours }: Entry, { owner: theirs }: Entry): boolean {
   return ours?.value !== undefined && theirs?.value !== undefined;
+}
+
+function recreationsOf({ owner }: Entry): number {
+  return owner?.recreations ?? 0;
 }
 
 function isRecreation(entry: Entry, incoming: Entry): boolean {

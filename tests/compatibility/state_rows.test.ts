@@ -7,6 +7,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { UsedKeys } from '../../control/apply/used_keys.ts';
 import type { Declaration } from '../../control/apply/declaration.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
+import { leftPairRow } from '../../control/sites/earlier_pair.ts';
 import { heardRow, sequenceRow } from '../../control/sites/sequence.ts';
 import { receiptRows } from '../../backend/engine/rows/receipt_rows.ts';
 import { challengeRow } from '../../control/sites/address_proof.ts';
@@ -935,6 +936,7 @@ describe('rows of paired sites', () => {
   });
   testCodec(receiptRows.at('7'), { 'receipt of a site': { number: 7 } });
   testCodec(heardRow, { 'sequence number of the other site': { number: 7 } });
+  testCodec(leftPairRow, { 'pair that the other site has left': { pairedMs: 7 } });
   const life = { sinceMs: timeMs, untilMs: timeMs };
   testCodec(pairProgressRow, {
     'progress of a pair': { json: { pairedMs: timeMs, life, otherLife: life, problems: [], conflicts: [] } },

@@ -464,3 +464,35 @@ it('pairs again with a site that was restored to the end of an earlier pair', as
   const setup = { seed: 5548, sites: 'paired', deletions: true } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it.each([false, true])(
+  "doesn't give a new bucket the grant that the former one got at the other site (noticed there: %s)",
+  (isNoticed) =>
+    keepsAllPromises(
+      { at, do: 'make bucket', bucket: 'one', account: '1' },
+      ...pair,
+      { at: 'west', do: 'bucket policy', bucket: 'one', says: { allow: ['read'] } },
+      ...(isNoticed ? [inWest({ at, do: 'exchange' })] : []),
+      { at, do: 'delete bucket', bucket: 'one' },
+      { at, do: 'make bucket', bucket: 'one', account: '1' },
+      { at, do: 'put', bucket: 'one', key: 'a' },
+    ),
+);
+
+it('deletes nothing when a pairing is repeated after only the other site has stored it', async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'create', name: 'u1', says: { allow: ['versioning', 'read'] } },
+    { at: 'east', do: 'key', name: 'u1', index: 0, change: 'add' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'west', do: 'sync' },
+    { at: 'west', do: 'partition', unreachable: ['east', 'west'] },
+    { at: 'west', do: 'unpair', force: true },
+    { at: 'west', do: 'partition', unreachable: [] },
+    { at: 'west', do: 'exchange' },
+    { at: 'east', do: 'clear' },
+    { at: 'east', do: 'pair', fault: { kind: 'lost answer', after: 4, strikesOther: false } },
+  ];
+  const setup = { seed: 6357, sites: 'paired', deletions: false } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
