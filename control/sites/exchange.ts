@@ -156,6 +156,10 @@ export class Exchange {
     const wantsQueue = clock() - (heard?.atMs ?? 0) >= (isWaiting ? 0 : slowMs);
     const meeting = await site.meet(known, { wantsQueue, signal });
     const { pair, ours, theirs } = meeting;
+    // The other site answers in this pair, so it is back in it, as after a restore.
+    const { state } = site.engine;
+    if (await state.exists('state', leftPairRow.key))
+      await state.batch({ conditions: [essential], operations: [leftPairRow.delete()] });
     if (pair.order.id !== known.order.id) await obey(pair);
     // This comes before the policies, whose meaning depends on it.
     const problems = await followDialect(site.engine, meeting);

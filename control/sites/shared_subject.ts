@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import {
   changedFacts,
+  hasSeen,
   isAbsent,
   isPart,
   latestOf,
@@ -121,17 +122,14 @@ export class SharedSubject {
       const awaited = wholesOf(entry, stored?.awaited);
       const theirs = withoutOldRemovals(sent, this.#clock(), entry);
       // Their settings are those of a bucket that was deleted here. They count once that site has merged them with the new one's.
-      if (isTwin(entry, theirs) && recreationsOf(entry) > recreationsOf(theirs)) {
-        pulled.isWaiting = true;
-        continue;
-      }
+      if (isSuccessor(entry, theirs)) continue;
       const living = [entry, theirs].map(valuesOf).filter((values) => !isAbsent(values));
       const facts: string[] = [];
       const news = mergedFacts({ ...entry, ...awaited }, theirs, (conflict) => {
         facts.push(conflict.fact);
         return subject.resolve(conflict, living.length === 1 ? living[0] : undefined);
       });
-      const ended = isRecreation(entry, news) ? this.#endedFacts(entry, { theirs, news }) : {};
+      const ended = isSuccessor(theirs, entry) ? this.#endedFacts(entry, { theirs, news }) : {};
       facts.push(...Object.keys(ended));
       const incoming = { ...awaited, ...news, ...ended };
       // A setting that the ledger still lacks would later count as made for both buckets.
@@ -289,8 +287,12 @@ function isTwin({ owner: ours }: Entry, { owner: theirs }: Entry): boolean {
   return ours?.value !== undefined && theirs?.value !== undefined;
 }
 
-function recreationsOf({ owner }: Entry): number {
-  return owner?.recreations ?? 0;
+/** Returns whether a bucket was made after the deletion of the other one. Counts from before a reset of the ledgers don't show that. */
+function isSuccessor(newer: Entry, older: Entry): boolean {
+  const [{ owner }, { owner: former }] = [newer, older];
+  return (
+    isTwin(newer, older) && (owner?.recreations ?? 0) > (former?.recreations ?? 0) && hasSeen(owner, former)
+  );
 }
 
 function isRecreation(entry: Entry, incoming: Entry): boolean {

@@ -496,3 +496,28 @@ it('deletes nothing when a pairing is repeated after only the other site has sto
   const setup = { seed: 6357, sites: 'paired', deletions: false } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it('keeps the revocations of a pair that a restore has revived after a failed pairing', async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'create', name: 'u1', says: { allow: ['versioning', 'read'] } },
+    { at: 'east', do: 'key', name: 'u1', index: 0, change: 'add' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'west', do: 'sync' },
+    { at: 'west', do: 'backup' },
+    { at: 'west', do: 'partition', unreachable: ['east', 'west'] },
+    { at: 'west', do: 'unpair', force: true },
+    { at: 'west', do: 'partition', unreachable: [] },
+    { at: 'west', do: 'exchange' },
+    { at: 'east', do: 'pair', fault: { kind: 'lost answer', after: 4, strikesOther: false } },
+    { at: 'west', do: 'restore' },
+    { at: 'west', do: 'resume' },
+    { at: 'east', do: 'sync' },
+    { at: 'west', do: 'sync' },
+    { at: 'east', do: 'remove', name: 'u1' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+  ];
+  const setup = { seed: 6357, sites: 'paired', deletions: false } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});

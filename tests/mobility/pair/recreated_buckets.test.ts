@@ -1,5 +1,6 @@
 /** East deletes a bucket and creates it again, while west may still have versions in it. */
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { BackendError } from '../../../backend/errors.ts';
 import { readPairStatus } from '../../../control/sites/status.ts';
 import { World } from '../world.ts';
 import { changeBucket } from './clients.ts';
@@ -32,13 +33,15 @@ async function pairWith(oldPolicy?: string) {
   const world = new World({ seed: 1 });
   const [east, west] = [await PairedSite.open(world), await PairedSite.open(world)];
   for (const site of [east, west]) onTestFinished(() => site[Symbol.asyncDispose]());
-  await east.sites.pair(
-    {
-      ...{ name: 'west', endpoint: west.endpoint, own_name: 'east', own_endpoint: east.endpoint },
-      ...{ access_key_id: key.accessKeyId, secret_access_key: key.secretAccessKey },
-    },
-    signal,
-  );
+  const pair = () =>
+    east.sites.pair(
+      {
+        ...{ name: 'west', endpoint: west.endpoint, own_name: 'east', own_endpoint: east.endpoint },
+        ...{ access_key_id: key.accessKeyId, secret_access_key: key.secretAccessKey },
+      },
+      signal,
+    );
+  await pair();
   const exchange = async () => {
     for (const site of [east, west, east, west, east, west, east, west]) {
       world.nowMs += 11_000;
@@ -61,7 +64,7 @@ async function pairWith(oldPolicy?: string) {
   if (oldPolicy !== undefined) await change(east, 'PUT /fixed?policy', oldPolicy);
   await change(east, 'PUT /fixed?publicAccessBlock', block('RestrictPublicBuckets'));
   await exchange();
-  return { east, west, exchange, recreate, settled };
+  return { east, west, exchange, recreate, settled, pair };
 }
 
 it.each(['both sites', 'one site', 'no site'])(
@@ -173,5 +176,38 @@ it('takes a creation at both sites for one bucket', async () => {
   await east.sites.exchange.round(signal);
   expect(await setting(east, 'policy')).toBe(policy(deny));
   await change(east, 'PUT /fixed?policy', policy(allow));
+  expect(await settled('policy')).toBe(policy(allow));
+});
+
+it('keeps later settings of the new bucket while one of its first settings is refused', async () => {
+  const { east, west, exchange, recreate } = await pairWith();
+  const tags = (value: string) =>
+    `<Tagging><TagSet><Tag><Key>k</Key><Value>${value}</Value></Tag></TagSet></Tagging>`;
+  await change(east, 'PUT /fixed?tagging', tags('old'));
+  await exchange();
+  west.checkSetting = ({ name }) => {
+    if (name === 'tagging') throw new BackendError('InvalidArgument', 'refused');
+  };
+  await recreate(() => Promise.resolve());
+  await change(east, 'PUT /fixed?tagging', tags('new'));
+  await exchange();
+  await change(west, 'PUT /fixed?policy', policy(allow));
+  await exchange();
+  expect(await setting(west, 'tagging')).toContain('old');
+  expect(await setting(west, 'policy')).toBe(policy(allow));
+});
+
+it("takes no recreation in an earlier pair for one of today's bucket", async () => {
+  const { east, west, exchange, recreate, settled, pair } = await pairWith();
+  await recreate();
+  await exchange();
+  const backup = new Map(east.machine.state.rows);
+  await east.sites.unpair({ force: true, signal });
+  await exchange();
+  await pair();
+  await change(west, 'PUT /fixed?policy', policy(allow));
+  await exchange();
+  await east.restart(backup);
+  await pair();
   expect(await settled('policy')).toBe(policy(allow));
 });

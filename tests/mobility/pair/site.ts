@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { RemoteControl } from '../../../control/remotes/remote_control.ts';
+import type { BucketsOptions } from '../../../control/sites/buckets.ts';
 import { Sites } from '../../../control/sites/sites.ts';
 import type { Credential } from '../../../auth/credentials.ts';
 import { openEngine, type Engine } from '../../../backend/engine/engine.ts';
@@ -39,6 +40,7 @@ export class PairedSite implements AsyncDisposable {
   disk = 'first';
   /** How far its wall clock has been set ahead. The monotonic clock didn't follow. */
   steppedMs = 0;
+  checkSetting: BucketsOptions['checkSetting'] = () => undefined;
   machine!: Machine;
   engine!: Engine;
   replicator!: Replicator;
@@ -201,7 +203,7 @@ export class PairedSite implements AsyncDisposable {
               ...this.iam,
               ...{ engine, accounts: credentials, served: [] },
               remotes: new RemoteControl({ stored, state, uses: [] }),
-              checkSetting: () => undefined,
+              checkSetting: (setting) => this.checkSetting(setting),
               otherUses: () => Promise.resolve([]),
               ownAuthority: () => Promise.resolve(undefined),
             });
