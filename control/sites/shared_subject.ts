@@ -288,11 +288,9 @@ function isTwin({ owner: ours }: Entry, { owner: theirs }: Entry): boolean {
 }
 
 /** Returns whether a bucket was made after the deletion of the other one. Counts from before a reset of the ledgers don't show that. */
-function isSuccessor(newer: Entry, older: Entry): boolean {
-  const [{ owner }, { owner: former }] = [newer, older];
-  return (
-    isTwin(newer, older) && (owner?.recreations ?? 0) > (former?.recreations ?? 0) && hasSeen(owner, former)
-  );
+function isSuccessor({ owner }: Entry, { owner: former }: Entry): boolean {
+  if (owner?.value === undefined || former === undefined) return false;
+  return (owner.recreations ?? 0) > (former.recreations ?? 0) && hasSeen(owner, former);
 }
 
 function isRecreation(entry: Entry, incoming: Entry): boolean {

@@ -521,3 +521,15 @@ it('keeps the revocations of a pair that a restore has revived after a failed pa
   const setup = { seed: 6357, sites: 'paired', deletions: false } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it("doesn't give a new bucket the grant of the former one, which the other site has just deleted too", () =>
+  keepsAllPromises(
+    { at, do: 'make bucket', bucket: 'one', account: '1' },
+    ...pair,
+    { at: 'west', do: 'bucket policy', bucket: 'one', says: { allow: ['read'] } },
+    { at, do: 'delete bucket', bucket: 'one' },
+    { at, do: 'exchange' },
+    { at, do: 'make bucket', bucket: 'one', account: '1' },
+    { at, do: 'put', bucket: 'one', key: 'a' },
+    inWest({ at, do: 'exchange' }),
+  ));
